@@ -1,8 +1,8 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|roll-out|backups|recovery|application|registry|image|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|roll-out|backups|recovery|application|registry|image|iso|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
 // Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `chunks`, `roll-out`, `backups`; `recovery` and `application`, which alone use `--k3s`; `image`,
-// `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
+// `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
 // `registry`, which needs docker-registry and skopeo.
 // `--wireguard-go` names a newer one.
@@ -21,6 +21,7 @@ import { measureCore } from './bench/core.ts'
 import type { Figure } from './bench/figures.ts'
 import { formatFigures } from './bench/figures.ts'
 import { measureImage, measureRebuild } from './bench/image.ts'
+import { measureIso } from './bench/iso.ts'
 import { measureLargeSite } from './bench/large-site.ts'
 import { measureMachines } from './bench/machines.ts'
 import { measureNat } from './bench/nat.ts'
@@ -48,6 +49,7 @@ const measurements = [
   'application',
   'registry',
   'image',
+  'iso',
   'arm64',
   'arm64-first',
   'machines',
@@ -95,6 +97,7 @@ if (isWanted('backups'))
 if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
 if (isWanted('application')) figures.push(...(await measureApplication(runs, flags.k3s)))
 if (isWanted('image')) figures.push(...measureImage(source, runs), ...(await measureRebuild()))
+if (isWanted('iso')) figures.push(...measureIso(runs, bundle))
 if (isWanted('arm64')) figures.push(...(await measureArm64(runs, 'cached')))
 if (isWanted('arm64-first')) figures.push(...(await measureArm64(1, 'empty')))
 if (isWanted('registry')) figures.push(...(await measureRegistry(runs, bundle)))

@@ -1,5 +1,5 @@
-// Builds dist/: the command as one minified file, what starts it, the contract double for its labs, the library, and its
-// types.
+// Builds dist/: the command as one minified file, what starts it, the contract double for its labs, the kit for its
+// images, the library, and its types.
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -8,6 +8,7 @@ import { build } from 'rolldown'
 import { bundleDouble } from '../simulations/k3s-contract/bundle.ts'
 import { bundleCommand } from './bundle-command.ts'
 import { embedTexts } from './embed-texts.ts'
+import { writeKit } from './image-kit.ts'
 
 const top = fileURLToPath(new URL('..', import.meta.url)).replace(/\/$/, '')
 const manifest = JSON.parse(readFileSync(`${top}/package.json`, 'utf8')) as {
@@ -24,6 +25,7 @@ copyFileSync(`${top}/scripts/package/muster.sh`, `${top}/dist/muster`)
 copyFileSync(`${top}/scripts/package/muster.js`, `${top}/dist/muster.js`)
 await bundleDouble(`${top}/dist/k3s-contract.js`)
 logSize('dist/k3s-contract.js')
+await writeKit(`${top}/dist`)
 await buildLibrary('dist/index.js')
 writeTypes()
 

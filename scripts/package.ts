@@ -1,23 +1,30 @@
 // Builds what installs muster on a machine without npm: a Debian package, and one executable with Node in it.
-//   npm run package [-- --only debian|executable] [--arch amd64|arm64] [--out DIR] [--level N]
+// Also builds the base image for `muster iso --base`; words after another `--` are flags of `muster image build`.
+//   npm run package [-- --only debian|executable|base] [--arch amd64|arm64] [--out DIR] [--level N] [-- FLAGS]
 // `--level`: how hard the Debian package is compressed, 1 to 9.
 // Another architecture needs its binutils, such as Debian's binutils-aarch64-linux-gnu.
-import { mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { bundleDouble } from '../simulations/k3s-contract/bundle.ts'
-import { repository, strippedNode } from '../src/os/image/agent-files.ts'
+import { strippedNode } from '../src/os/image/agent-files.ts'
 import { version } from '../src/version.ts'
 import { bundleCommand } from './bundle-command.ts'
 import { buildDebianPackage } from './package/debian.ts'
 import { buildExecutable } from './package/executable.ts'
-import { architectureNamed } from '../src/system/architectures.ts'
+import { architectureNamed, architectures } from '../src/system/architectures.ts'
 import { nativePackages } from '../src/os/image/native-packages.ts'
+import { baseFile } from '../src/os/image/base/header.ts'
+import { headerOfFile } from '../src/os/image/base/registry.ts'
+import { imageCache, repository } from '../src/os/image/kit.ts'
+import { lockedPins, writeKit } from './image-kit.ts'
 
-const { values: flags } = parseArgs({
+const { values: flags, positionals: buildFlags } = parseArgs({
+  allowPositionals: true,
   options: {
-    only: { type: 'string', multiple: true, default: ['debian', 'executable'] },
+    only: { type: 'string', multiple: true, default: ['debian', 'executable', 'base'] },
     arch: { type: 'string', default: process.arch },
     out: { type: 'string', default: join(repository, '.cache/package') },
     level: { type: 'string', default: '6' },
@@ -27,7 +34,7 @@ const { values: flags } = parseArgs({
 const output = resolve(flags.out)
 const architecture = architectureNamed(flags.arch)
 if (architecture === undefined) throw new Error(`--arch is amd64 or arm64, not ${flags.arch}`)
-const native = await nativePackages(repository, architecture)
+const native = await nativePackages(lockedPins(), imageCache, architecture)
 const work = mkdtempSync(join(tmpdir(), 'muster-package-'))
 try {
   mkdirSync(output, { recursive: true })
@@ -35,7 +42,8 @@ try {
     version,
     architecture,
     native,
-    node: await strippedNode(join(repository, '.cache/image'), join(native.node, 'bin/node'), architecture),
+    node: await strippedNode(imageCache, join(native.node, 'bin/node'), architecture),
+    kit: await writeKit(work, native),
     command: join(work, 'muster.js'),
     double: join(work, 'k3s-contract.js'),
   }
@@ -43,8 +51,26 @@ try {
   await bundleDouble(parts.double)
   if (flags.only.includes('executable')) report(await buildExecutable(parts, work, output))
   if (flags.only.includes('debian')) report(await buildDebianPackage(parts, work, output, flags.level))
+  if (flags.only.includes('base')) report(buildBase(architectures[architecture].name))
 } finally {
   rmSync(work, { recursive: true, force: true })
+}
+
+/** Writes the publisher's public key beside it. */
+function buildBase(arch: string): string {
+  const words = ['image', 'build', '--as-base', '--arch', arch, '--out', output, ...buildFlags]
+  const { status } = spawnSync(process.execPath, [join(repository, 'src/cli/main.ts'), ...words], {
+    stdio: ['ignore', 'ignore', 'inherit'],
+  })
+  if (status !== 0) throw new Error('the base image could not be built')
+  const header = headerOfFile(join(output, baseFile))!
+  const path = join(output, `muster-${header.version}-${arch}.base`)
+  renameSync(join(output, baseFile), path)
+  writeFileSync(
+    join(output, 'muster-base.pub'),
+    `-----BEGIN PUBLIC KEY-----\n${header.publisher}\n-----END PUBLIC KEY-----\n`,
+  )
+  return path
 }
 
 function report(path: string): void {

@@ -1,11 +1,13 @@
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { buildImage, imageCache } from '../../src/os/image/build.ts'
+import { buildImage } from '../../src/os/image/build.ts'
 import { defaultRecipe } from '../../src/os/image/packages.ts'
 import { removeTree } from '../../src/os/image/remove-tree.ts'
 import type { Architecture } from '../../src/system/architectures.ts'
 import type { Figure } from './figures.ts'
+import { imageCache } from '../../src/os/image/kit.ts'
+import { testImageKey } from '../../test/support/image-key.ts'
 
 /** The root of the emulated machines' tests, so that both use the same cache. */
 const root = {
@@ -49,6 +51,7 @@ async function build(architecture: Architecture, cache: 'cached' | 'empty'): Pro
     const { manifest } = await buildImage({
       ...{ architecture, root, output, cache: cache === 'cached' ? imageCache : output },
       ...{ version: '1', epoch: 0, compression: 3, kernelArguments: [], trees: [], airgap: [] },
+      key: testImageKey(),
       say: (line) => console.error(line),
     })
     return { seconds: (performance.now() - begin) / 1_000, imageId: manifest.imageId }

@@ -7,6 +7,7 @@ import { buildImage, type BuildResult } from '../../src/os/image/build.ts'
 import { defaultRecipe } from '../../src/os/image/packages.ts'
 import { removeTree } from '../../src/os/image/remove-tree.ts'
 import type { Figure } from './figures.ts'
+import { testImageKey } from '../../test/support/image-key.ts'
 
 type Printed = Pick<BuildResult, 'isoBytes' | 'stages' | 'manifest'> & { readonly isoSha256: string }
 
@@ -60,6 +61,7 @@ export async function measureRebuild(): Promise<readonly Figure[]> {
       },
       architecture: 'x86_64',
       root: { ...defaultRecipe, packages, fresh: false },
+      key: testImageKey(),
       say: (line) => console.error(line),
     })
     return (performance.now() - begin) / 1_000
@@ -85,7 +87,7 @@ function build(source: string): Printed {
   try {
     const { status, stdout } = spawnSync(
       process.execPath,
-      [source, 'image', 'build', '--out', output, '-o', 'json'],
+      [source, 'image', 'build', '--key', testImageKey(), '--out', output, '-o', 'json'],
       { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] },
     )
     if (status !== 0) throw new Error('the image could not be built')

@@ -7,6 +7,7 @@ import { vmHome } from '../../src/lab/vm/state.ts'
 import { createVmLab, type VmLab } from '../../src/lab/vm/vm-lab.ts'
 import { reapAfterThisProcess } from '../../test/support/reaper.ts'
 import type { Figure } from './figures.ts'
+import { testImageKey } from '../../test/support/image-key.ts'
 
 /** Longest wait for a goal of the machines. */
 const giveUpMs = 1_800_000
@@ -33,7 +34,7 @@ export async function measureMachines(source: string, runs: number): Promise<rea
     cuts: [] as number[],
   }
   try {
-    must([source, 'image', 'build', '--out', directory])
+    must([source, 'image', 'build', '--key', testImageKey(), '--out', directory])
     const iso = join(directory, 'muster.iso')
     for (let run = 0; run < runs; run++) {
       await withMachines(iso, 1, async (lab) => {

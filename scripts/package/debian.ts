@@ -5,7 +5,7 @@ import { completionScript } from '../../src/cli/completion.ts'
 import { commands, sections } from '../../src/cli/commands.ts'
 import { overlayDeviceName } from '../../src/core/k3s/files.ts'
 import { agentUnit, configuredLines, deviceUnit, forwarderUnits } from '../../src/os/boot/agent-unit.ts'
-import { nativeModule, repository } from '../../src/os/image/agent-files.ts'
+import { kitFile, repository } from '../../src/os/image/kit.ts'
 import { runProgram } from '../../src/os/image/run.ts'
 import { manualPages } from './manual-pages.ts'
 import type { Parts } from './parts.ts'
@@ -41,10 +41,10 @@ export async function buildDebianPackage(
   }
   write('usr/bin/muster', command, 0o755)
   write('usr/lib/muster/node', { from: parts.node }, 0o755)
-  write('usr/lib/muster/muster.js', { from: parts.command })
   write('usr/lib/muster/k3s-contract.js', { from: parts.double })
-  write('usr/lib/muster/package.json', '{"type":"module"}\n')
-  for (const entry of nativeModule(parts.native)) write(entry.path, entry.content ?? '')
+  write(`usr/lib/muster/${kitFile}`, { from: join(work, kitFile) })
+  for (const [name, base64] of Object.entries({ ...parts.kit.files, ...parts.kit.native?.files }))
+    write(`usr/lib/muster/${name}`, Buffer.from(base64, 'base64'))
   write('usr/lib/systemd/system/muster.service', agentUnit())
   write('usr/lib/systemd/system/muster-device.service', deviceUnit(overlayDeviceName, configuredLines))
   for (const [name, text] of Object.entries(forwarderUnits())) write(`usr/lib/systemd/system/${name}`, text)
@@ -80,7 +80,8 @@ Maintainer: The authors of muster <muster@invalid>
 Section: admin
 Priority: optional
 Depends: libc6 (>= 2.28), libstdc++6, iproute2, kmod, nftables
-Suggests: etcd-client, etcd-server, keepalived, openssh-client
+Suggests: etcd-client, etcd-server, keepalived, openssh-client,
+ cryptsetup-bin, dosfstools, mmdebstrap, mtools, squashfs-tools, uidmap, xorriso
 Description: peer-to-peer k3s cluster bootstrapper
  Machines that share one token discover each other, agree on their roles and
  overlay addresses by consensus, and start k3s.

@@ -5,9 +5,8 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
 import { runProgram } from '../../src/os/image/run.ts'
 import type { Parts } from './parts.ts'
-
-/** Node has this mark in it, and looks for a program if it is followed by `:1` (Node's documentation, "SEA"). */
-const fuse = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'
+import { seaFuse } from '../../src/os/image/agent-files.ts'
+import { kitFile } from '../../src/os/image/kit.ts'
 
 /** Puts Node and all programs into one executable file. Returns its path. */
 export async function buildExecutable(parts: Parts, work: string, output: string): Promise<string> {
@@ -24,7 +23,12 @@ export async function buildExecutable(parts: Parts, work: string, output: string
     string,
     string,
   ]
-  const assets = { 'muster.js': parts.command, 'k3s-contract.js': parts.double, 'koffi.node': native }
+  const assets = {
+    'muster.js': parts.command,
+    'k3s-contract.js': parts.double,
+    'koffi.node': native,
+    [kitFile]: join(work, kitFile),
+  }
   writeFileSync(
     plan,
     JSON.stringify({ main: start, output: blob, disableExperimentalSEAWarning: true, assets }),
@@ -32,7 +36,7 @@ export async function buildExecutable(parts: Parts, work: string, output: string
   await runProgram([process.execPath, '--experimental-sea-config', plan])
   copyFileSync(parts.node, program)
   const inject = createRequire(import.meta.url).resolve('postject/dist/cli.js')
-  await runProgram([process.execPath, inject, program, 'NODE_SEA_BLOB', blob, '--sentinel-fuse', fuse])
+  await runProgram([process.execPath, inject, program, 'NODE_SEA_BLOB', blob, '--sentinel-fuse', seaFuse])
   const path = join(output, `muster-${parts.version}-${parts.native.platform}`)
   // On the same file system, so that a file that has its name is complete.
   copyFileSync(program, `${path}.part`)

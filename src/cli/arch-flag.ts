@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import {
   allArchitectures,
   type Architecture,
@@ -17,6 +18,7 @@ export function archOf({ flags }: Invocation): Architecture | undefined {
 }
 
 /** Where a build writes by default. Each architecture has its own directory, because a site may need both images. */
-export function imageDirectory(architecture: Architecture = 'x86_64'): string {
-  return architecture === 'x86_64' ? '.cache/image' : `.cache/image/${architectures[architecture].name}`
+export function imageDirectory(architecture: Architecture = 'x86_64', site?: Invocation['site']): string {
+  const top = site?.path('output') ?? '.cache/image'
+  return architecture === 'x86_64' ? top : join(top, architectures[architecture].name)
 }

@@ -14,6 +14,7 @@ import { healthCommand } from './commands/health.ts'
 import { imageCommands } from './commands/image.ts'
 import { diskCommands } from './commands/disks.ts'
 import { initCommand } from './commands/init.ts'
+import { isoCommand } from './commands/iso.ts'
 import { keyCommands } from './commands/key.ts'
 import { kubeconfigCommand } from './commands/kubeconfig.ts'
 import { labHostCommands } from './commands/lab-hosts.ts'
@@ -80,6 +81,7 @@ export const sections: readonly Section[] = [
   section(
     'Set up a site',
     initCommand,
+    isoCommand,
     configInitCommand,
     ...tokenCommands,
     ...keyCommands,

@@ -43,7 +43,7 @@ Back up and recover:
 Set up a site:
   init          Create the folder that holds a site
   token, key    Create, show or rotate the network token; manage operator keys
-  image         Build or inspect the OS image and its ISO; make Secure Boot keys
+  iso, image    Make the site's ISO; build, push or inspect OS images
   netboot       Install machines over the network, from an ISO or from a node
   lab, vm       Try a cluster on this computer, in namespaces or in VMs
 

@@ -31,7 +31,7 @@ export function isK3sVersion(text: string): boolean {
 }
 
 /** The tag of the release that a flag names; undefined for a path. */
-function tagOf(pathOrVersion: string): string | undefined {
+export function tagOf(pathOrVersion: string): string | undefined {
   if (!versionPattern.test(pathOrVersion) || existsSync(pathOrVersion)) return undefined
   return pathOrVersion.includes('+') ? pathOrVersion : `${pathOrVersion}+k3s1`
 }

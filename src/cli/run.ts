@@ -6,6 +6,7 @@ import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
 import { inSite, runInSite, siteOf } from './site-defaults.ts'
 import { folded } from '../terminal/table.ts'
+import { describeErrno } from '../errors/errno.ts'
 
 /** Runs one command line and returns its exit code. Never throws: errors are printed to stderr. */
 export async function runCommandLine(
@@ -91,7 +92,8 @@ function hostOf(
 }
 
 /** Prints an error and what to do about it. Returns the exit code. */
-export function report(error: unknown, terminal: Terminal, commandName = 'COMMAND'): ExitCode {
+export function report(thrown: unknown, terminal: Terminal, commandName = 'COMMAND'): ExitCode {
+  const error = fileError(thrown) ?? thrown
   if (isCoded(error)) {
     const hint = error.hint.replace('muster COMMAND --help', `muster ${commandName} --help`)
     const { columns } = terminal.stderr
@@ -106,6 +108,17 @@ export function report(error: unknown, terminal: Terminal, commandName = 'COMMAN
     `muster: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}\n`,
   )
   return 1
+}
+
+/** A full disk or another user's file can stop any command, and is not a bug. */
+function fileError(error: unknown): MusterError | undefined {
+  if (!(error instanceof Error)) return undefined
+  const { code = '', path, syscall = '' } = error as NodeJS.ErrnoException
+  if (['ENOSPC', 'EDQUOT'].includes(code))
+    return new MusterError('ERR_FILE_SPACE', { path: path ?? 'a file' })
+  const isRefused = ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR', 'EISDIR'].includes(code) || syscall === 'mkdir'
+  if (!isRefused || path === undefined) return undefined
+  return new MusterError('ERR_FILE_ACCESS', { path, detail: describeErrno(error) })
 }
 
 /** Whether this is a `MusterError` or an `AgentError`, which have the same fields. */

@@ -425,22 +425,58 @@ const catalogue = {
   // Images, disks, resets and rollouts.
   ERR_IMAGE_TOOLS: {
     message: 'Building an image needs {names}, which could not be installed: {detail}.',
-    hint: 'On Debian and Ubuntu: apt-get install {packages}. On Fedora, the packages have the same names, except veritysetup and xz.',
+    hint: 'On Debian and Ubuntu: apt-get install {packages}. On Fedora, the packages have the same names, except veritysetup and xz. `muster iso --base SOURCE` needs no tools.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_HOST: {
+    message: 'Building an image requires Linux.',
+    hint: 'Make the ISO from a base image instead: `muster iso --base SOURCE` (docs/guides/base-images.md).',
     exitCode: 1,
   },
   ERR_IMAGE_RIGHTS: {
-    message: "Building the image's Debian root filesystem requires root.",
-    hint: 'Build from a container image with `--from`, which needs no root (docs/guides/dockerfile.md). Or build once as root (`sudo npm run image`), then take ownership of the cache (`sudo chown -R $USER .cache`).',
+    message:
+      "Building the image's Debian root filesystem requires root, or a range in /etc/subuid for this user.",
+    hint: 'Run the command with sudo; for another architecture, root may also have to register the emulator. `muster iso --base SOURCE` and `--from` need no privileges.',
     exitCode: 1,
   },
   ERR_IMAGE_MIRROR: {
-    message: "This machine's apt sources have no mirror for Debian {suite}.",
-    hint: 'Build from a container image with `--from` (docs/guides/dockerfile.md), or on Debian with a mirror in /etc/apt/sources.list.',
+    message: '`{mirror}` is not the URL of a Debian mirror.',
+    hint: 'Pass either URLs, such as `--mirror http://mirror.example.com/debian`, or only whole lines of sources.list.',
+    exitCode: 1,
+  },
+  ERR_BASE_IMAGE: {
+    message: '{source} cannot be used as a base image: {detail}.',
+    hint: 'Check the name, or download it again. Base images end in `.base`, and come from `muster image build --as-base`. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_BASE_PUBLISHER: {
+    message: 'The base image {source} is signed by {publisher}, not by the trusted key {trusted}.',
+    hint: 'If you trust this publisher, get its public key separately, and pass it with `--base-key FILE`. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_BASE_MISMATCH: {
+    message: 'The base image {source} does not fit this site: {detail}.',
+    hint: 'Use another base image, or {remedy}.',
+    exitCode: 1,
+  },
+  ERR_SITE_IMAGE_KEY: {
+    message: "The site's image key {path} does not exist.",
+    hint: 'Restore it from your backup, or copy the `signing.key` of earlier builds there: installed machines accept no other. If it is lost, see docs/guides/keys.md.',
+    exitCode: 1,
+  },
+  ERR_FILE_ACCESS: {
+    message: 'Cannot use {path}: {detail}.',
+    hint: 'Check the path. If a command that ran as root has created its directory, take that back with `sudo chown -R $USER DIRECTORY`.',
+    exitCode: 1,
+  },
+  ERR_FILE_SPACE: {
+    message: 'Cannot write {path}: the disk or your quota is full.',
+    hint: 'Free some space, and run the command again.',
     exitCode: 1,
   },
   ERR_IMAGE_COMMAND: {
     message: 'A build step failed: {command}: {detail}.',
-    hint: 'The previous image is intact. Run `npm run image` again; finished stages are cached.',
+    hint: 'The previous image is intact. Run the command again; finished stages are cached.',
     exitCode: 1,
   },
   ERR_IMAGE_CONTENT: {
@@ -474,8 +510,8 @@ const catalogue = {
     exitCode: 1,
   },
   ERR_IMAGE_CHECKOUT: {
-    message: 'Building an image requires the muster source, but {path} does not exist.',
-    hint: 'Run `npm ci && npm run image` in a checkout of the repository.',
+    message: 'This muster cannot build images: {path} does not exist.',
+    hint: 'Build on your own computer rather than on a node, or reinstall muster. `muster iso --base SOURCE` works everywhere.',
     exitCode: 1,
   },
   ERR_IMAGE_KEY: {
@@ -662,7 +698,7 @@ const catalogue = {
   ERR_IMAGE_SIGNATURE: {
     message:
       'The image at {source} is not signed with a key that this system trusts, or its manifest was modified.',
-    hint: 'Copy the image again from the build machine. If it was signed with a different key, export the public key there (`openssl pkey -in .cache/image/signing.key -pubout -out key.pem`) and pass it with `muster upgrade --key key.pem`. Nothing was changed.',
+    hint: 'Copy the image again from the build machine. If it was signed with a different key, export the public key there (`openssl pkey -in KEY -pubout -out key.pem`) and pass it with `muster upgrade --key key.pem`. Nothing was changed.',
     exitCode: 1,
   },
   ERR_IMAGE_DAMAGED: {
@@ -852,7 +888,7 @@ const catalogue = {
   },
   ERR_SITE_SIGNATURE: {
     message: 'The nodes would reject the image at {source}: {detail}.',
-    hint: 'Nodes trust only the keys in the image that they run. Build with the same signing key: `.cache/image/signing.key` in the checkout, or `--key FILE`. No rollout was started.',
+    hint: 'Nodes trust only the keys in the image that they run. Build with the same signing key: `secrets/image.key` in the site folder, or `--signing-key FILE`. No rollout was started.',
     exitCode: 1,
   },
   ERR_SITE_SKEW: {

@@ -52,7 +52,16 @@ beforeAll(async () => {
   }
   const made = provideCleanRoot()
   build('npm', 'pack', '--pack-destination', output)
-  build(process.execPath, 'scripts/package.ts', '--out', output, '--level', '1')
+  build(
+    process.execPath,
+    'scripts/package.ts',
+    '--out',
+    output,
+    '--level',
+    '1',
+    '--only=debian',
+    '--only=executable',
+  )
   build('git', 'clone', '--quiet', '--bare', repository, join(output, 'muster.git'))
   base = await made
 })

@@ -12,6 +12,8 @@ import { isoOf, versionOf } from './support/images.ts'
 import { mustExec, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { becomesGood, readSlots, restart, runningVersion, upgrade } from './support/slots.ts'
+import { signingKey } from '../../src/os/image/signing.ts'
+import { testImageKey } from '../support/image-key.ts'
 
 it.skipIf(isSkipped)(
   `one machine goes from the ISO to a bad image, and back by itself${skipNote}`,
@@ -21,6 +23,9 @@ it.skipIf(isSkipped)(
       expect(first.rejected).toEqual([])
       const nodeId = (await mustExec(lab, 'm1', ['cat', '/etc/machine-id'])).trim()
       await pausesAndShows(lab, 'm1')
+      // Image A is made from a base, whose publisher the machine must not trust.
+      const keys = await mustExec(lab, 'm1', ['sh', '-c', 'cat /usr/lib/muster/image-keys/*'])
+      expect(keys).toBe(signingKey(testImageKey(), false).publicPem)
 
       // Each boot takes minutes, so CI leaves this one out: its labs upgrade to good images.
       if (isExhaustive) {

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasPower, vmHome } from '../../src/lab/vm/state.ts'
 import { addMachine } from '../../src/lab/vm/up.ts'
 import { createVmLab, openVmLab, type VmLab } from '../../src/lab/vm/vm-lab.ts'
-import { imageCache } from '../../src/os/image/build.ts'
+import { testImageKey } from '../support/image-key.ts'
 import { injectConfig } from '../../src/os/image/inject.ts'
 import { readTable, regionOf } from '../../src/os/install/read-table.ts'
 import { readRegion } from '../../src/os/install/stages.ts'
@@ -337,7 +337,7 @@ async function addPlainMachine(): Promise<void> {
     readFileSync(inLab('config.yaml'), 'utf8').replace('encrypt: tpm', 'encrypt: none'),
   )
   writeFileSync(inLab('90.yaml'), withoutK3s)
-  const key = createPublicKey(readFileSync(join(imageCache, 'signing.key')))
+  const key = createPublicKey(readFileSync(testImageKey()))
   writeFileSync(inLab('image.pem'), key.export({ type: 'spki', format: 'pem' }))
   const source = `dir:${imageOf('signed-next')}`
   muster(

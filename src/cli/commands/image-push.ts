@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { apiVersion } from '../../api/resources.ts'
@@ -7,6 +8,7 @@ import { type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
 import { archFlag, archOf, imageDirectory } from '../arch-flag.ts'
 import { usage } from '../arguments.ts'
+import { imageKeyPath } from '../image-key.ts'
 
 export const imagePushCommand: Command = {
   path: ['image', 'push'],
@@ -19,14 +21,14 @@ docs/guides/registries.md.`,
     image: {
       type: 'string',
       value: 'PATH',
-      summary: 'the image directory, or a tar archive of it (default: that of the last build)',
+      summary: 'an ISO, image directory, tar archive or base image (default: the last build)',
     },
     ...archFlag('amd64'),
     key: {
       aliases: ['signing-key'],
       type: 'string',
       value: 'FILE',
-      summary: 'the key that signed the image (default: signing.key next to the image)',
+      summary: 'the key that signed the image (default: signing.key next to it, or as for a build)',
     },
     ...outputFlag,
   },
@@ -38,18 +40,30 @@ docs/guides/registries.md.`,
 }
 
 async function push(invocation: Invocation): Promise<void> {
-  const { words, flags, terminal, signal } = invocation
+  const { words, flags, terminal, signal, site } = invocation
   keepHeapSmall()
   const { pushImage } = await import('../../os/install/push-image.ts')
   const { signingKey } = await import('../../os/image/signing.ts')
   const given = flags.text('image')
   if (given !== undefined && flags.isSet('arch'))
     throw usage('--arch selects the output of a build, and cannot be used with --image')
-  const path = given ?? join(imageDirectory(archOf(invocation)), 'image')
-  const keys = given === undefined ? imageDirectory() : dirname(resolve(given))
+  const path = given ?? join(imageDirectory(archOf(invocation), site), site ? 'muster.iso' : 'image')
   const isFile = (await stat(path).catch(() => undefined))?.isFile() === true
-  const key = signingKey(flags.text('key') ?? join(keys, 'signing.key'), false)
+  const beside = [join(dirname(resolve(path)), 'signing.key')].find(existsSync)
+  const key = signingKey(flags.text('key') ?? beside ?? (await imageKeyPath(invocation, false)), false)
   const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
+  const { headerOfFile, pushBase } = await import('../../os/image/base/registry.ts')
+  const header = isFile ? headerOfFile(path) : undefined
+  if (header !== undefined) {
+    const reference = await pushBase(path, header, {
+      destination: words[0] ?? '',
+      key: key.privateKey,
+      signal,
+      say,
+    })
+    const resource = { apiVersion, kind: 'BasePush', reference } as const
+    return printResource(terminal, formatOf(invocation), resource, () => `${reference}\n`)
+  }
   const screen = new Redraw(terminal.stderr)
   let last = ''
   const pushed = await pushImage({

@@ -5,12 +5,13 @@ import type { VmGoal } from '../../lab/vm/observe.ts'
 import type { OtherIso, VmOptions } from '../../lab/vm/up.ts'
 import type { VmAwaited, VmLab } from '../../lab/vm/vm-lab.ts'
 import { formatTable } from '../../terminal/table.ts'
-import { durationMs, wholeNumber } from '../arguments.ts'
+import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag, timeFlag } from '../command.ts'
 import { checkedConfig } from '../checked-config.ts'
 import { formatOf, printResource } from '../render.ts'
 import { labNameFlag, refuseBesideConfig, spelledCommand, reportOutcome } from './lab-outcome.ts'
 import { archFlag, archOf, imageDirectory } from '../arch-flag.ts'
+import { readGivenBytes, savedText } from '../../system/saved-text.ts'
 
 /** The lab that `--name` names. Throws ERR_VM_ABSENT. */
 export async function vmLabOf({ flags }: Invocation): Promise<VmLab> {
@@ -23,7 +24,7 @@ export async function isoOf(invocation: Invocation): Promise<OtherIso> {
   const { injectConfig } = await import('../../os/image/inject.ts')
   const architecture = archOf(invocation)
   return {
-    iso: invocation.flags.text('iso') ?? `${imageDirectory(architecture)}/muster.iso`,
+    iso: invocation.flags.text('iso') ?? `${imageDirectory(architecture, invocation.site)}/muster.iso`,
     architecture,
     inject: async (iso, text) => injectConfig(iso, text),
     say: (line) => void invocation.terminal.stderr.write(`${line}\n`),
@@ -73,6 +74,22 @@ the CPU and booting takes minutes.`,
         default: '8192',
         summary: 'size of each disk, as a sparse file',
       },
+      'data-disk': {
+        type: 'string',
+        value: 'MiB',
+        multiple: true,
+        summary: 'add a disk to each machine, with the serial number data1, data2, …',
+      },
+      'ssh-key': {
+        type: 'string',
+        value: 'FILE',
+        summary: 'public key that may log in as admin; implies --ssh-port 2201',
+      },
+      'ssh-port': {
+        type: 'string',
+        value: 'PORT',
+        summary: 'forward this local port to SSH on m1, the next one to m2, …',
+      },
       memory: {
         type: 'string',
         value: 'MiB',
@@ -96,6 +113,7 @@ the CPU and booting takes minutes.`,
     examples: [
       'muster vm up',
       'muster vm up --arch arm64',
+      'muster vm up --data-disk 4096 --ssh-key ~/.ssh/id_ed25519.pub',
       'muster vm up --nodes 5 --iso site.iso --wait active --timeout 30m',
       'muster vm up --nodes 1 --config machine.yaml --wait installed',
     ],
@@ -161,19 +179,27 @@ the CPU and booting takes minutes.`,
 
 async function up(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
-  refuseBesideConfig(invocation, ['expect'])
+  refuseBesideConfig(invocation, ['expect', 'ssh-key'])
   const { createVmLab } = await import('../../lab/vm/vm-lab.ts')
   const { machinesMax } = await import('../../lab/vm/addresses.ts')
   const nodes = wholeNumber('nodes', flags.text('nodes') ?? '', 1, machinesMax)
   const expect = flags.text('expect')
   const config = flags.text('config')
   const memory = flags.text('memory')
+  const sshKey = flags.text('ssh-key')
+  const port = flags.text('ssh-port') ?? (sshKey && '2201')
+  const sshPort = port === undefined ? undefined : wholeNumber('ssh-port', port, 1_024, 65_536 - machinesMax)
   const options: VmOptions = {
     name: flags.text('name') ?? 'default',
     nodes,
     ...(await isoOf(invocation)),
     secureBoot: flags.isSet('secure-boot'),
     diskBytes: wholeNumber('disk', flags.text('disk') ?? '', 1_024, 2 ** 20) * 2 ** 20,
+    dataDiskBytes: flags
+      .texts('data-disk')
+      .map((size) => wholeNumber('data-disk', size, 64, 2 ** 22) * 2 ** 20),
+    sshPort,
+    ...(sshKey === undefined ? {} : { more: await adminWith(sshKey, invocation) }),
     network: (flags.text('network') ?? 'dhcp') as VmNetworkMode,
     ...(memory === undefined ? {} : { memoryMiB: wholeNumber('memory', memory, 256, 65_536) }),
     ...(expect === undefined ? {} : { expect: wholeNumber('expect', expect, 1, 1_000) }),
@@ -187,8 +213,16 @@ async function up(invocation: Invocation): Promise<ExitCode> {
   terminal.stderr.write(
     `${nodes} ${nodes === 1 ? 'machine' : 'machines'} booting from one ISO, ${how}; state in ${directory}\n`,
   )
+  if (sshPort !== undefined) terminal.stderr.write(`SSH to m1: ssh -p ${sshPort} admin@127.0.0.1\n`)
   const goal = flags.text('wait') ?? 'chartered'
   return goal === 'none' ? 0 : waitAndReport(invocation, lab, goal as VmGoal)
+}
+
+/** Cloud-config of a user who logs in with the public key in this file. */
+async function adminWith(path: string, { terminal }: Invocation): Promise<string> {
+  const key = savedText(await readGivenBytes(path, terminal.stdin)).text.trim()
+  if (!/^\S+ AAAA.*$/.test(key)) throw usage(`--ssh-key ${path} is not a public key: pass the .pub file`)
+  return `users: ${JSON.stringify([{ name: 'admin', groups: ['admin'], ssh_authorized_keys: [key] }])}\n`
 }
 
 /** Waits with live progress; then prints the next steps, or why the goal was not reached. */

@@ -52,7 +52,7 @@ export const siteFlags: Readonly<Record<string, Flag>> = {
     type: 'string',
     value: 'SOURCE',
     multiple: true,
-    summary: 'the image for all nodes of an architecture: a directory, tar archive or `oci:…`',
+    summary: 'the image for all nodes of an architecture: an ISO, directory, tar archive or `oci:…`',
   },
   follow: { type: 'boolean', summary: 'also roll out every newer image that is pushed to this tag' },
   'poll-interval': {

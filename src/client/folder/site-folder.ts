@@ -31,6 +31,8 @@ export interface SiteSettings {
   readonly k3s?: string
   /** The base image that they are made from. */
   readonly base?: string
+  /** The public key that must have signed a base image. */
+  readonly baseKey?: string
   /** Keys that are not at their usual place, relative to the folder. A new key gets a new file, so none is overwritten. */
   readonly operatorKey?: string
   readonly imageKey?: string

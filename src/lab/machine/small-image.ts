@@ -94,7 +94,7 @@ function recipesOf(recovery: Buffer, installer: Buffer, kernel: Uint8Array): Sec
 }
 
 /** A PE file with the sections that matter. */
-function smallUki(
+export function smallUki(
   release: string,
   commandLine: string,
   kernel: Uint8Array,

@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import { MusterError } from '../../errors/index.ts'
 import { readIfPossible } from '../../system/files.ts'
 import { endProcess, isAlive, processesWhere, referenceTo } from '../processes.ts'
-import { type MachinePaths, machinePaths, qemuArguments, type StartOptions } from './qemu.ts'
+import { dataDisksOf, type MachinePaths, machinePaths, qemuArguments, type StartOptions } from './qemu.ts'
 import { hasPower, type VirtualMachine, type MachineSettings } from './state.ts'
 
 /** Creates a machine that has never been on: an empty disk, fresh firmware variables, its own UUID and disk serial. */
@@ -23,6 +23,10 @@ export function makeMachine(directory: string, index: number, settings: MachineS
   }
   mkdirSync(machine.directory, { recursive: true, mode: 0o700 })
   emptyMachine(machine, settings)
+  for (const [path, bytes] of dataDisksOf(machine.directory, settings)) {
+    writeFileSync(path, '', { mode: 0o600 })
+    truncateSync(path, bytes)
+  }
   return machine
 }
 

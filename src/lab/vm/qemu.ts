@@ -37,6 +37,14 @@ export function machinePaths(directory: string): MachinePaths {
   }
 }
 
+/** Sizes of a machine's data disks, by their files. */
+export function dataDisksOf(
+  directory: string,
+  { dataDiskBytes = [] }: MachineSettings,
+): ReadonlyMap<string, number> {
+  return new Map(dataDiskBytes.map((bytes, index) => [join(directory, `data${index + 1}`), bytes]))
+}
+
 /** Differences of one start of a machine from the lab's settings. */
 export interface StartOptions {
   /** Disk as `nbd+unix:///?socket=PATH`; default: the machine's own file. */
@@ -112,7 +120,7 @@ export function qemuArguments(
     ...device({ '': 'virtio-blk-pci', drive: 'disk', serial: machine.diskSerial, bootindex: '1' }),
     // Media can be inserted while the machine runs, so the bus exists even without an ISO.
     ...device({ '': 'virtio-scsi-pci', id: mediaBus }),
-    ...(special.dataDisks ?? []).flatMap((file, index) => [
+    ...(special.dataDisks ?? [...dataDisksOf(machine.directory, settings).keys()]).flatMap((file, index) => [
       ...drive({ ...diskOptions(file), id: `data${index}` }),
       ...device({
         '': 'scsi-hd',
@@ -134,6 +142,7 @@ export function qemuArguments(
     ],
     ...networkCards(machineMac(machine.index), special),
     ...(hostPorts === undefined ? [] : forwardingCard(hostPorts)),
+    ...(settings.sshPort === undefined ? [] : sshCard(settings.sshPort, machine.index)),
     ...device({ '': 'virtio-rng-pci' }),
     ...device({ '': 'virtio-serial-pci' }),
     ...chardev({ '': 'socket', id: guestAgentPort, path: paths.guestAgent, server: 'on', wait: 'off' }),
@@ -183,6 +192,15 @@ function networkCards(mac: string, { netboot, hasTwoCards }: StartOptions): stri
     ...card('link', { mac, bootindex: '0' }),
     ...without('IPv6PXE'),
     ...(netboot === 'HTTP' ? without('IPv4PXE') : []),
+  ]
+}
+
+/** Each machine gets another subnet, so that no two announce the same address. */
+function sshCard(firstPort: number, index: number): string[] {
+  const [net, hostfwd] = [`10.79.${index}.0/24`, `tcp:127.0.0.1:${firstPort + index - 1}-:22`]
+  return [
+    ...['-netdev', options({ '': 'user', id: 'ssh', restrict: 'on', ipv6: 'off', net, hostfwd })],
+    ...device({ '': 'virtio-net-pci', netdev: 'ssh', romfile: '' }),
   ]
 }
 

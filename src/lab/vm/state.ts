@@ -31,6 +31,10 @@ export interface MachineSettings {
   /** Default: x86_64. */
   readonly architecture?: Architecture
   readonly diskBytes: number
+  /** Sizes of more disks. */
+  readonly dataDiskBytes?: readonly number[] | undefined
+  /** The port on this computer's loopback that leads to the first machine's sshd. The others follow. */
+  readonly sshPort?: number | undefined
   readonly memoryMiB: number
   readonly accelerator: Accelerator
   /** Set if the firmware has Secure Boot, and each machine a TPM 2.0. */

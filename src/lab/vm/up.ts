@@ -28,7 +28,7 @@ import { openFile, scratchDirectory } from '../../system/disposable.ts'
 import { isoArchitecture } from './iso-architecture.ts'
 
 /** Options of a new lab of machines. */
-export interface VmOptions {
+export interface VmOptions extends Pick<MachineSettings, 'dataDiskBytes' | 'sshPort'> {
   readonly name?: string
   readonly nodes?: number
   /** Number of machines that found the cluster; default: all of them. */
@@ -99,6 +99,8 @@ export async function startVms(options: VmOptions): Promise<VmState> {
     const settings: MachineSettings = {
       iso: await provideIso(options, directory, name, accelerator),
       diskBytes: options.diskBytes ?? vmDefaults.diskMiB * 2 ** 20,
+      dataDiskBytes: options.dataDiskBytes,
+      sshPort: options.sshPort,
       memoryMiB: options.memoryMiB ?? memoryNeeded(options.iso),
       architecture,
       accelerator,

@@ -1,23 +1,26 @@
 import { createReadStream } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { imageFiles } from '../model/layout.ts'
+import { baseMark, imageFiles } from '../model/layout.ts'
 import type { DiskRegion, ImageSource } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { isFile } from '../../system/files.ts'
 import { indexTar } from '../../system/tar-index.ts'
+import { openFile } from '../../system/disposable.ts'
+import { readAt } from '../../system/read-at.ts'
+import { readIsoFiles } from '../model/iso9660.ts'
 
 const readBytes = 1_024 * 1_024
 
 /**
- * Opens `dir:PATH` (an image's files, or install media with them below `muster/`) or `file:PATH` (a tar of them).
+ * Opens `dir:PATH` (an image's files, or install media with them below `muster/`) or `file:PATH` (a tar or an ISO).
  * Throws ERR_IMAGE_SOURCE.
  */
 export async function openImageSource(reference: string): Promise<ImageSource> {
   const [, kind, path] = /^(dir|file):(.+)$/s.exec(reference) ?? []
   if (kind === undefined || path === undefined)
     throw unreadable(reference, 'it does not begin with `dir:`, `file:` or `oci:`')
-  return kind === 'dir' ? openDirectory(reference, path) : openTar(reference, path)
+  return kind === 'dir' ? openDirectory(reference, path) : openArchive(reference, path)
 }
 
 async function openDirectory(reference: string, path: string): Promise<ImageSource> {
@@ -42,8 +45,8 @@ async function openDirectory(reference: string, path: string): Promise<ImageSour
   }
 }
 
-async function openTar(reference: string, path: string): Promise<ImageSource> {
-  const entries = await readTar(path).catch((error: unknown) => {
+async function openArchive(reference: string, path: string): Promise<ImageSource> {
+  const entries = await readIndex(path).catch((error: unknown) => {
     throw unreadable(reference, (error as Error).message, error)
   })
   const stream = (file: string, part?: DiskRegion): AsyncIterable<Uint8Array> => {
@@ -67,8 +70,13 @@ async function openTar(reference: string, path: string): Promise<ImageSource> {
   }
 }
 
-/** Regular files of a tar archive (POSIX and GNU) by base name, so that it may have a directory at the top or not. */
-async function readTar(file: string): Promise<ReadonlyMap<string, DiskRegion>> {
+/** Regular files of an ISO or a tar archive by base name, so that it may have a directory at the top or not. */
+async function readIndex(file: string): Promise<ReadonlyMap<string, DiskRegion>> {
+  using opened = openFile(file, 'r')
+  const onIso = readIsoFiles((offset, bytes) => readAt(opened.fd, offset, bytes))
+  if (onIso !== undefined) return new Map(onIso.map((each) => [each.path.split('/').at(-1)!, each]))
+  if (readAt(opened.fd, 0, baseMark.length)?.toString() === baseMark)
+    throw new Error('it is a base image: make an ISO of it with `muster iso --base`, and use that')
   const entries = new Map<string, DiskRegion>()
   // The manifest has a digest of each file, so the archive needs no end marker.
   for (const { name, type, content } of indexTar({ file, offset: 0, size: (await stat(file)).size }, true))

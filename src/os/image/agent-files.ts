@@ -1,6 +1,5 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join, sep } from 'node:path'
 import { systemPaths } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
 import { embeddedText } from '../../system/embedded-text.ts'
@@ -12,49 +11,66 @@ import { replaceFile } from '../../system/files.ts'
 import { sha256 } from '../../system/sha256.ts'
 import { emulated, isForeign } from './emulator.ts'
 import { type NativePackages, nativePackages } from './native-packages.ts'
+import { imageCache, type ImageKit, ownNative, type ProgramFiles } from './kit.ts'
+import { type Component, npmComponent } from './sbom/components.ts'
 
-/** Root directory of the repository that contains this file. */
-export const repository: string = fileURLToPath(new URL('../../..', import.meta.url)).replace(/\/$/, '')
+/** Where an image has muster's files. `launcher.sh` runs `muster.js` there. */
+const library = 'usr/lib/muster'
 
-/** Path of the program in an image. `launcher.sh` runs it. */
-const program = '/usr/lib/muster/muster.js'
-
-const koffi = join(repository, 'node_modules/koffi')
+/** Node runs the program in its own file if this mark is followed by `:1` (Node's documentation, "SEA"). */
+export const seaFuse = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'
 
 /** muster's part of an image. */
 export interface AgentFiles {
   readonly entries: readonly NewEntry[]
-  /** Directories of the npm packages that it contains. */
-  readonly packages: readonly string[]
+  readonly components: readonly Component[]
 }
 
-/**
- * The agent's files for an image: Node, the bundle with V8's code cache, its native module, and the command. Builds the
- * bundle in `work`. Throws ERR_IMAGE_CHECKOUT outside of a checkout with its packages: there is no source to bundle.
- */
-export async function agentFiles(work: string, architecture: Architecture): Promise<AgentFiles> {
-  const bundler = join(repository, 'scripts/bundle.ts')
-  const missing = [bundler, koffi].find((path) => !existsSync(path))
-  if (missing !== undefined) throw new MusterError('ERR_IMAGE_CHECKOUT', { path: missing })
-  const native = await nativePackages(repository, architecture)
-  const node = join(native.node, 'bin/node')
-  const bundle = join(work, 'muster.js')
-  const bundled = (await runProgram([process.execPath, bundler, bundle])).split('\n').filter(Boolean)
-  const command = embeddedText(new URL('launcher.sh', import.meta.url))
-  const entries: readonly NewEntry[] = [
-    { path: 'usr/bin/node', kind: 'file', mode: 0o755, content: withoutSymbols(readFileSync(node)) },
-    file(program.slice(1), bundle),
-    ...(await compiledFiles(emulated(architecture, [node]), bundle, work)),
-    { path: 'usr/bin/muster', kind: 'file', mode: 0o755, content: Buffer.from(command) },
-    {
-      path: 'usr/lib/muster/package.json',
+/** The agent's files for an image: Node, the program with V8's code cache, its native module, and the command. */
+export async function agentFiles(
+  kit: ImageKit,
+  work: string,
+  architecture: Architecture,
+): Promise<AgentFiles> {
+  const { node, native } = await machineCode(kit, architecture)
+  const program = Object.entries({ ...kit.files, ...native.files }).map(([name, base64]) => {
+    return {
+      path: `${library}/${name}`,
       kind: 'file',
       mode: 0o644,
-      content: Buffer.from('{"type":"module"}\n'),
-    },
-    ...nativeModule(native),
-  ]
-  return { entries, packages: [...bundled, koffi, native.koffi, native.node] }
+      content: Buffer.from(base64, 'base64'),
+    } as const
+  })
+  const command = embeddedText(new URL('launcher.sh', import.meta.url))
+  const entries = [
+    { path: 'usr/bin/node', kind: 'file', mode: 0o755, content: withoutSymbols(node) },
+    { path: 'usr/bin/muster', kind: 'file', mode: 0o755, content: Buffer.from(command) },
+    ...program,
+  ] as const
+  for (const { path, content, mode } of entries) {
+    mkdirSync(dirname(join(work, path)), { recursive: true })
+    writeFileSync(join(work, path), content, { mode })
+  }
+  return {
+    entries: [...entries, ...(await compiledFiles(kit, work, architecture))],
+    components: [...kit.components, ...native.components],
+  }
+}
+
+async function machineCode(
+  kit: ImageKit,
+  architecture: Architecture,
+): Promise<{ node: Buffer; native: ProgramFiles }> {
+  const native = ownNative(kit, architecture)
+  if (native === undefined) {
+    const packages = await nativePackages(kit.pins, imageCache, architecture)
+    return { node: readFileSync(join(packages.node, 'bin/node')), native: nativeFiles(packages) }
+  }
+  const node = readFileSync(process.execPath)
+  // The single executable becomes a plain Node again.
+  const fuse = node.indexOf(`${seaFuse}:1\0`)
+  if (fuse !== -1) node.write(`${seaFuse}:0`, fuse)
+  return { node, native }
 }
 
 /** Smaller files in V8's cache are the one-line modules of `scripts/precompile.ts`, not the program. */
@@ -62,12 +78,15 @@ const compiledBytesMin = 10_000
 
 /** V8's code cache of the bundle. Without it, a slow machine would compile for seconds whenever a command starts. */
 async function compiledFiles(
-  node: readonly string[],
-  bundle: string,
+  kit: ImageKit,
   work: string,
+  architecture: Architecture,
 ): Promise<readonly NewEntry[]> {
-  const directory = join(work, 'compiled')
-  const command = [...node, '--random-seed=1', join(repository, 'scripts/precompile.ts'), bundle, program]
+  const [directory, script] = [join(work, 'compiled'), join(work, 'precompile.mts')]
+  writeFileSync(script, kit.precompile)
+  const program = `/${library}/muster.js`
+  const node = emulated(architecture, [join(work, 'usr/bin/node')])
+  const command = [...node, '--random-seed=1', script, join(work, program), program]
   await runProgram(command, { environment: { NODE_COMPILE_CACHE: directory } })
   const kept = readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -84,21 +103,32 @@ async function compiledFiles(
   return [{ path: place, kind: 'file', mode: 0o644, content: readFileSync(found.path) }]
 }
 
-function file(path: string, from: string): NewEntry {
-  return { path, kind: 'file', mode: 0o644, content: readFileSync(from) }
+/** koffi's binary for a platform. The components include Node. */
+export function nativeFiles({ platform, koffi, node }: NativePackages): ProgramFiles {
+  return {
+    files: moduleFiles(`@koromix/koffi-${platform}`, koffi),
+    components: [koffi, node].map(npmComponent),
+  }
 }
 
-/** koffi and its binary for a platform: only the files that are loaded. They go next to the program. */
-export function nativeModule(native: NativePackages): readonly NewEntry[] {
-  const packages = { koffi, [`@koromix/koffi-${native.platform}`]: native.koffi }
-  return Object.entries(packages).flatMap(([name, directory]) => {
-    return readdirSync(directory, { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile() && /(^package\.json|\.c?js|\.node)$/.test(entry.name))
-      .map((entry) => join(entry.parentPath, entry.name))
-      .filter((path) => !/\/(vendor|doc|lib|musl_\w+)\/|cnoke\.cjs$/.test(path.slice(directory.length)))
-      .toSorted()
-      .map((path) => file(`usr/lib/muster/node_modules/${name}${path.slice(directory.length)}`, path))
-  })
+/** Of a package of koffi, only the files that are loaded. They go next to the program. */
+export function moduleFiles(name: string, directory: string): ProgramFiles['files'] {
+  const isLoaded = (path: string): boolean =>
+    /(\/package\.json|\.c?js|\.node)$/.test(path) && !/\/(vendor|doc|lib|musl_\w+)\/|cnoke\.cjs$/.test(path)
+  return filesBelow(directory, `node_modules/${name}/`, isLoaded)
+}
+
+export function filesBelow(
+  directory: string,
+  prefix = '',
+  isWanted: (path: string) => boolean = () => true,
+): ProgramFiles['files'] {
+  const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    .map((path) => path.replaceAll(sep, '/'))
+    .filter((path) => isWanted(`/${path}`) && statSync(join(directory, path)).isFile())
+  return Object.fromEntries(
+    paths.toSorted().map((path) => [prefix + path, readFileSync(join(directory, path), 'base64')]),
+  )
 }
 
 /** Node without its symbols, which are 15 MB, for packages. Cached by the hash of the original. */

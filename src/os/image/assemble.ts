@@ -6,7 +6,7 @@ import type { AgentFiles } from './agent-files.ts'
 import { lateUnits, unitsAmong, unitsOf } from './late-units.ts'
 import { distributionOf } from './root/boot-parts.ts'
 import type { Root } from './root/root.ts'
-import { k3sComponent, musterComponent, npmComponent, rootComponents } from './sbom/components.ts'
+import { k3sComponent, musterComponent, rootComponents } from './sbom/components.ts'
 import { encodeSbom, sbomPath } from './sbom/spdx.ts'
 import { k3sEntries, type SystemContent, systemEntries } from './system-files.ts'
 import type { NewEntry } from '../../system/tar.ts'
@@ -44,7 +44,7 @@ export async function assemble(
   const components = [
     ...packages,
     musterComponent(musterVersion),
-    ...agent.packages.map((directory) => npmComponent(directory)),
+    ...agent.components,
     ...(k3s === undefined ? [] : [k3sComponent(k3s.version)]),
   ]
   const sbom = encodeSbom({ version, distribution, components, epochSeconds })

@@ -1,19 +1,19 @@
 import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
-import { spawnSync } from 'node:child_process'
-import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
+import { basename, dirname, join, resolve } from 'node:path'
+import { imageFiles, mediaConfigBytes, systemPaths } from '../model/layout.ts'
 import {
   encodeManifest,
   type FileDigest,
   type ImageManifest,
   type ManifestFile,
   manifestFiles,
+  signatureBytes,
 } from '../model/manifest.ts'
-import { MusterError } from '../../errors/index.ts'
+import { MusterError, usage } from '../../errors/index.ts'
 import { version as musterVersion } from '../../version.ts'
 import { signProgram } from '../secure/authenticode.ts'
-import { agentFiles, repository } from './agent-files.ts'
+import { agentFiles } from './agent-files.ts'
 import { assemble } from './assemble.ts'
 import { unusableContent } from './unusable-content.ts'
 import { writeOutputs } from './write-outputs.ts'
@@ -30,23 +30,37 @@ import { dropBrokenModules, warnOfBrokenModules } from './root/module-check.ts'
 import { sbomFile } from './sbom/spdx.ts'
 import { readSecureBootKeys } from './secure-boot-keys.ts'
 import { type SigningKey, signBytes, signingKey } from './signing.ts'
-import { provideBase } from './stages/base.ts'
+import { provideBase, toolsForRoot } from './stages/base.ts'
 import { liveFile, makeEntries } from './stages/entries.ts'
 import { makeInitrd } from './stages/initrd.ts'
 import { emptyDirectory } from './stages/iso.ts'
 import { networkInitrd } from './stages/network-initrd.ts'
 import { makeSquashfs } from './stages/root.ts'
 import { missingForEncryption, signedParameters, signedUki } from './stages/sign.ts'
-import { checkCommandLine, commandLineOf, entryRelease, makeUki, type UkiParts } from './stages/uki.ts'
+import {
+  type BootMode,
+  checkCommandLine,
+  commandLineOf,
+  entryRelease,
+  makeUki,
+  type UkiParts,
+} from './stages/uki.ts'
 import { addVerity, sha256Of, type Verity } from './stages/verity.ts'
 import { treeEntries } from './system-files.ts'
-import { provideTools } from './tools.ts'
+import { provideTools, type Purpose } from './tools.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
 import { checkAirgap } from './airgap.ts'
-import { checkK3s, readK3s } from './k3s-program.ts'
+import { readK3s } from './k3s-program.ts'
 import { isForeign } from './emulator.ts'
 import { raspberryPiFiles } from './card/raspberry-pi.ts'
 import { writeCard } from './card/write-card.ts'
+import { encodeEditableRecipes, encodeRecipes } from '../netboot/entry-recipes.ts'
+import { wpaSupplicant } from '../boot/wifi.ts'
+import { debianSources } from './apt-sources.ts'
+import { baseFile, blankKey } from './base/header.ts'
+import { writeBase } from './base/write-base.ts'
+import { checkoutKit, type ImageKit, installedKit, ownNative } from './kit.ts'
+import { installedPackage, nativeNames } from './native-packages.ts'
 
 /** The default root, which a build makes itself. */
 export interface DefaultRoot extends Omit<Recipe, 'architecture'> {
@@ -60,7 +74,7 @@ export interface DefaultRoot extends Omit<Recipe, 'architecture'> {
 export interface BuildOptions {
   /** Directory of the ISO and the image's files. */
   readonly output: string
-  /** Directory for what later builds reuse: the Debian root and a signing key. Created only for them. */
+  /** Directory for what later builds reuse, such as the Debian root. */
   readonly cache: string
   readonly architecture: Architecture
   /** Also writes a card image for this board. */
@@ -71,8 +85,12 @@ export interface BuildOptions {
   readonly root: string | DefaultRoot
   /** zstd level of the root: 3 is quick, 15 and more is for releases. */
   readonly compression: number
-  /** Path of an Ed25519 key in PEM. By default, a key in the cache is used. */
-  readonly key?: string
+  /** Path of an Ed25519 key in PEM. */
+  readonly key: string
+  /** Writes a base image, signed with `key`, instead of an ISO and an image. */
+  readonly asBase?: boolean
+  /** Values of `--mirror`. */
+  readonly mirrors?: readonly string[]
   /** Directory of `muster image keys`. Left out: nothing is signed for the firmware. */
   readonly secureBoot?: string
   /** Cloud-config of the install media, checked by the caller. */
@@ -92,6 +110,7 @@ export interface BuildOptions {
 
 /** Result of a build. */
 export interface BuildResult {
+  /** With `asBase`, this and `image` are the base image. */
   readonly iso: string
   /** The card image, if a board was given. */
   readonly card?: string
@@ -116,31 +135,34 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const stages: { name: string; ms: number }[] = []
   const stage = async <T>(name: string, work: () => Promise<T>): Promise<T> => {
     const begin = performance.now()
-    const result = await withHeartbeat(name, options.say, work)
+    // ^C also ends the stage's programs, whose failure would only confuse.
+    const result = await withHeartbeat(name, options.say, work).finally(() =>
+      options.signal?.throwIfAborted(),
+    )
     const ms = Math.round(performance.now() - begin)
     stages.push({ name, ms })
     options.say(`${name.padEnd(12)}${(ms / 1_000).toFixed(1).padStart(6)} s`)
     return result
   }
-  const { say, version, architecture } = options
-  const [iso, image] = [join(options.output, 'muster.iso'), join(options.output, 'image')]
+  const { say, version, architecture, asBase } = options
+  const work = resolve(options.output, '.muster-work')
+  const output = asBase ? work : options.output
+  const [iso, image] = [join(output, 'muster.iso'), join(output, 'image')]
   // What is wrong with the options is said before the long work.
   refuseForeign(image)
   if (typeof options.root === 'string') parseFrom(options.root)
   paddedConfig(options.config ?? '', mediaConfigBytes)
   const keys = options.secureBoot === undefined ? undefined : readSecureBootKeys(options.secureBoot)
-  const kernelArguments = [...(keys === undefined ? [] : signedParameters), ...options.kernelArguments]
+  const kernelArguments = [
+    ...(keys === undefined ? [] : signedParameters),
+    ...(asBase ? [blankKey] : []),
+    ...options.kernelArguments,
+  ]
   checkCommandLine(kernelArguments)
   const trees = options.trees.flatMap((directory) => treeEntries(directory))
   for (const warning of openSecrets(options.kernelArguments, trees)) say(`warning: ${warning}`)
-  if (options.k3s !== undefined) checkK3s(options.k3s, architecture)
-  await stage('tools', async () => {
-    await provideTools(say)
-    if (isForeign(architecture)) await provideTools(say, architecture)
-  })
-  const epochSeconds = sourceDateEpoch()
-  const key = signingKey(options.key ?? join(options.cache, 'signing.key'), options.key === undefined)
-  const work = resolve(options.output, '.muster-work')
+  await stage('tools', () => prepareBuild(options))
+  const key = signingKey(options.key, false)
   const at = (name: string): string => join(work, name)
   emptyDirectory(work)
   try {
@@ -151,9 +173,17 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const fresh = typeof options.root !== 'string' && options.root.fresh
     const firmware =
       options.board && (await stage('board', () => raspberryPiFiles(root, { ...options, fresh })))
-    const [agent, boot] = await stage('programs', () =>
-      Promise.all([agentFiles(work, architecture), bootParts(root, work, architecture)]),
-    )
+    const { agent, boot, epochSeconds } = await stage('programs', async () => {
+      const [kit, parts] = await Promise.all([
+        installedKit() ?? checkoutKit(work),
+        bootParts(root, work, architecture),
+      ])
+      return {
+        agent: await agentFiles(kit, work, architecture),
+        boot: parts,
+        epochSeconds: sourceDateEpoch(kit),
+      }
+    })
     const signedLoader = keys === undefined ? boot.loader : signProgram(boot.loader, keys.signer)
     const missing = keys === undefined ? [] : missingForEncryption(root)
     if (missing.length > 0)
@@ -167,22 +197,29 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
         trust: keys?.trust,
         k3s,
         trees,
-        imageKey: key.publicPem,
+        imageKey: asBase ? undefined : key.publicPem,
         epochSeconds,
       }
       writeFileSync(at(sbomFile), await assemble(root, additions, work, say))
       for (const warning of unusableContent(root, kernelArguments)) say(`warning: ${warning}`)
+      if (
+        asBase &&
+        root.list(dirname(systemPaths.imageKeys).slice(1)).includes(basename(systemPaths.imageKeys))
+      )
+        throw usage(`a base image trusts only its owner's key: remove ${systemPaths.imageKeys} from its root`)
       await makeSquashfs(root, at(imageFiles.root), { epochSeconds, compression: options.compression })
     })
     const verity = await stage('verity', () => addVerity(at(imageFiles.root)))
     const [loader, live] = [at(imageFiles.loader), at(liveFile)]
     await stage('entries', async () => {
-      const entries = makeEntries(boot, networkInitrd(root, boot.release), (mode, own) => {
+      const make = (mode: BootMode, own?: Partial<UkiParts>): Buffer => {
         const osRelease = entryRelease(mode, version, k3s?.version)
         const commandLine = commandLineOf(mode, verity, kernelArguments, architecture)
         const parts = { ...boot, osRelease, commandLine, ...own }
         return keys ? signedUki(mode, parts, keys, missing.length === 0) : makeUki(parts)
-      })
+      }
+      const encode = asBase ? encodeEditableRecipes : encodeRecipes
+      const entries = makeEntries(boot, networkInitrd(root, boot.release), make, encode)
       for (const [name, entry] of entries) await writeFile(at(name), entry)
       await writeFile(loader, signedLoader)
     })
@@ -195,6 +232,18 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const parts = { directory: work, loader, live, imageId: verity.imageId, enrolment: keys?.enrolment }
     await stage('iso', () => writeOutputs(parts, { iso, image }, { config: options.config, epochSeconds }))
     const result = { iso, image, manifest, isoBytes: statSync(iso).size, stages }
+    if (asBase) {
+      const base = join(options.output, baseFile)
+      const has = (path: string): boolean => root.file(path) !== undefined
+      const content = {
+        k3s: k3s?.version ?? (has('usr/local/bin/k3s') ? 'unknown' : ''),
+        wifi: has(wpaSupplicant.slice(1)),
+      }
+      await stage('signature', () =>
+        writeBase(iso, base, { version, architecture, ...content }, key.privateKey),
+      )
+      return { ...result, iso: base, image: base }
+    }
     const card = join(options.output, 'muster-rpi4.img')
     if (firmware === undefined) {
       if (existsSync(card)) say(`warning: ${card} is from an earlier build: add --board rpi4 to renew it`)
@@ -209,15 +258,32 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   }
 }
 
+/** Installs the tools of a build, or says all that is missing. Throws ERR_IMAGE_HOST, ERR_IMAGE_RIGHTS, ERR_IMAGE_TOOLS. */
+export async function prepareBuild(
+  options: Pick<BuildOptions, 'root' | 'architecture' | 'board' | 'cache' | 'mirrors' | 'say'>,
+): Promise<void> {
+  const { root, architecture, cache } = options
+  if (process.platform !== 'linux') throw new MusterError('ERR_IMAGE_HOST')
+  debianSources('', options.mirrors)
+  const purposes: Purpose[] = ['image']
+  if (typeof root !== 'string')
+    purposes.push(...toolsForRoot(cache, { ...root, architecture }, root.packages, root.fresh))
+  if (options.board && !purposes.includes('base')) purposes.push('base')
+  if (isForeign(architecture)) purposes.push(architecture)
+  if (!ownNative(installedKit(), architecture) && !nativeNames(architecture).every(installedPackage))
+    purposes.push('download')
+  await provideTools(options.say, purposes)
+}
+
 /** The root of an image, which keeps the contract. */
 async function provideRoot(
-  { root: wanted, architecture, cache, say, signal }: BuildOptions,
+  { root: wanted, architecture, cache, mirrors, say, signal }: BuildOptions,
   work: string,
 ): Promise<Root> {
   const source =
     typeof wanted === 'string'
       ? wanted
-      : `tar:${await provideBase(cache, { ...wanted, architecture }, wanted.packages, { fresh: wanted.fresh, say })}`
+      : `tar:${await provideBase(cache, { ...wanted, architecture }, wanted.packages, { fresh: wanted.fresh, mirrors, say })}`
   const root = await openRoot(source, work, say, signal, architectures[architecture].name)
   const violations = describeViolations(checkContract(root, architecture))
   if (violations.length > 0)
@@ -278,24 +344,17 @@ async function writeManifest(
   }
   const bytes = encodeManifest(manifest)
   writeFileSync(join(directory, imageFiles.manifest), bytes)
-  writeFileSync(join(directory, imageFiles.signature), signBytes(bytes, key))
+  // A machine that trusts the publisher's key must not upgrade to an image without any.
+  const signature = options.asBase ? Buffer.alloc(signatureBytes) : signBytes(bytes, key)
+  writeFileSync(join(directory, imageFiles.signature), signature)
   return manifest
 }
-
-/** Cache directory that all builds of this checkout share. */
-export const imageCache: string = join(repository, '.cache/image')
 
 /** Version of an image if none is given. */
 export const defaultImageVersion: string = musterVersion
 
 /** Time of all files in an image: SOURCE_DATE_EPOCH, or else the time of the last commit. */
-function sourceDateEpoch(): number {
-  const configured = process.env['SOURCE_DATE_EPOCH']
-  if (configured !== undefined && /^\d{1,10}$/.test(configured)) return Number(configured)
-  // root may build another user's checkout, which git refuses otherwise.
-  const trust = ['-c', `safe.directory=${repository}`]
-  const log = ['-C', repository, 'log', '-1', '--format=%ct']
-  const { stdout } = spawnSync('git', [...trust, ...log], { encoding: 'utf8' })
-  // Without git, `stdout` is null.
-  return Number((stdout as string | null)?.trim()) || 1_735_689_600
+function sourceDateEpoch(kit: ImageKit): number {
+  const configured = process.env['SOURCE_DATE_EPOCH'] ?? ''
+  return /^\d{1,10}$/.test(configured) ? Number(configured) : kit.epochSeconds
 }

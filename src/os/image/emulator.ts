@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
+import { embeddedText } from '../../system/embedded-text.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
 
 // How a build runs programs of another architecture: the scripts of Debian's packages, and Node for its code cache.
@@ -18,13 +18,15 @@ export function emulated(architecture: Architecture, command: readonly string[])
 
 /** Wraps a command that runs programs of this architecture in a chroot. Needs root. */
 export function withEmulator(architecture: Architecture, command: readonly string[]): readonly string[] {
-  if (!isForeign(architecture) || isRegistered(architecture)) return command
-  const script = fileURLToPath(new URL('with-emulator.sh', import.meta.url))
-  return ['sh', script, `/usr/lib/binfmt.d/qemu-${architecture}.conf`, ...command]
+  if (canRunInChroot(architecture)) return command
+  const script = embeddedText(new URL('with-emulator.sh', import.meta.url))
+  // The script runs itself again, from $0.
+  return ['sh', '-c', script, script, `/usr/lib/binfmt.d/qemu-${architecture}.conf`, ...command]
 }
 
-/** Only a handler with the flag F works in a chroot. */
-function isRegistered(architecture: Architecture): boolean {
+/** For another architecture, that takes a handler with the flag F. */
+export function canRunInChroot(architecture: Architecture): boolean {
+  if (!isForeign(architecture)) return true
   const handler = `/proc/sys/fs/binfmt_misc/qemu-${architecture}`
   return existsSync(handler) && /^enabled\n.*\nflags: \w*F/.test(readFileSync(handler, 'utf8'))
 }

@@ -34,8 +34,11 @@ function writeAt(path: string, bytes: Buffer, offset: number): void {
   using descriptor = openFile(path, 'r+')
   // From now on the file may contain a token.
   fchmodSync(descriptor.fd, 0o600)
-  for (let done = 0; done < bytes.length;) {
-    done += writeSync(descriptor.fd, bytes, done, bytes.length - done, offset + done)
-  }
+  writeAll(descriptor.fd, bytes, offset)
   fsyncSync(descriptor.fd)
+}
+
+export function writeAll(descriptor: number, bytes: Uint8Array, offset: number): void {
+  for (let done = 0; done < bytes.length;)
+    done += writeSync(descriptor, bytes, done, bytes.length - done, offset + done)
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { orElse } from '../../core/model/or-else.ts'
 import { MusterError } from '../../errors/index.ts'
 import { sha256 } from '../secure/signed-data.ts'
-import { debianSources } from './apt-sources.ts'
+import { debianSources, signedByDebian } from './apt-sources.ts'
 import { runProgram } from './run.ts'
 
 // The firmware of graphics, network and storage cards is signed under Microsoft's UEFI CAs: without them, a machine may not
@@ -46,12 +46,11 @@ function certificatesBelow(directory: string): readonly X509Certificate[] {
     .flatMap((name) => orElse(() => [new X509Certificate(readFileSync(join(directory, name)))], []))
 }
 
-/** Takes them from a Debian package on this machine's mirror, without root. Throws ERR_MICROSOFT_CERTIFICATES. */
+/** Takes them from a Debian package, without root. Throws ERR_MICROSOFT_CERTIFICATES. */
 export async function fetchMicrosoftCertificates(
   say: (line: string) => void,
 ): Promise<MicrosoftCertificates> {
-  const line = debianSources(source.suite).find((each) => each.split(' ')[2] === source.suite)
-  if (line === undefined) throw unavailable("this machine's apt sources name no Debian mirror")
+  const [line] = debianSources(source.suite).map(signedByDebian)
   say(`taking Microsoft's certificates from the Debian package ${source.package}`)
   const work = mkdtempSync(join(tmpdir(), 'muster-certificates-'))
   try {

@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { MusterError } from '../../errors/index.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
-import { fieldsOf, parseJson, textOf } from '../../core/model/json.ts'
 import { scratchDirectory } from '../../system/disposable.ts'
 import { runProgram } from './run.ts'
+import { npmComponent } from './sbom/components.ts'
 
 /** Directories of the npm packages that contain machine code. */
 export interface NativePackages {
@@ -15,32 +16,45 @@ export interface NativePackages {
   readonly koffi: string
 }
 
+/** Entries of muster's lock file, by package name. */
+export type Pins = Readonly<Record<string, { readonly version: string; readonly integrity: string }>>
+
+export function nativeNames(architecture: Architecture): readonly [node: string, koffi: string] {
+  const { node } = architectures[architecture]
+  return [`node-linux-${node}`, `@koromix/koffi-linux-${node}`]
+}
+
+/** The directory of a package that npm has installed with muster. */
+export function installedPackage(name: string): string | undefined {
+  const places = createRequire(import.meta.url).resolve.paths(name) ?? []
+  return places.map((place) => join(place, name)).find((path) => existsSync(join(path, 'package.json')))
+}
+
 /**
  * npm installs only the packages for the machine that it runs on. Those for another architecture are downloaded once,
- * and checked against the checkout's lock file. Throws ERR_IMAGE_CHECKOUT, ERR_IMAGE_COMMAND.
+ * and checked against the lock file. Throws ERR_IMAGE_COMMAND.
  */
 export async function nativePackages(
-  checkout: string,
+  pins: Pins,
+  cache: string,
   architecture: Architecture,
   download: typeof npmPack = npmPack,
 ): Promise<NativePackages> {
-  const platform = `linux-${architectures[architecture].node}`
+  const [node, koffi] = nativeNames(architecture)
   return {
-    platform,
-    node: await provide(checkout, `node-${platform}`, download),
-    koffi: await provide(checkout, `@koromix/koffi-${platform}`, download),
+    platform: `linux-${architectures[architecture].node}`,
+    node: await provide(pins, cache, node, download),
+    koffi: await provide(pins, cache, koffi, download),
   }
 }
 
-async function provide(checkout: string, name: string, download: typeof npmPack): Promise<string> {
-  const installed = join(checkout, 'node_modules', name)
-  if (existsSync(join(installed, 'package.json'))) return installed
-  const lockFile = join(checkout, 'package-lock.json')
-  const lock = fieldsOf(existsSync(lockFile) ? parseJson(readFileSync(lockFile)) : undefined)
-  const { version, integrity } = fieldsOf(fieldsOf(lock['packages'])[`node_modules/${name}`])
-  if (integrity === undefined) throw new MusterError('ERR_IMAGE_CHECKOUT', { path: installed })
-  const release = `${name}@${textOf(version)}`
-  const cached = join(checkout, '.cache/image/npm', release)
+async function provide(pins: Pins, cache: string, name: string, download: typeof npmPack): Promise<string> {
+  const { version, integrity } = pins[name]!
+  const installed = installedPackage(name)
+  if (installed !== undefined && npmComponent(installed).version.replace(/^v/, '') === version)
+    return installed
+  const release = `${name}@${version}`
+  const cached = join(cache, 'npm', release)
   if (existsSync(cached)) return cached
   mkdirSync(dirname(cached), { recursive: true })
   using work = scratchDirectory(`${cached}.part-`)

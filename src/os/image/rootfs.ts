@@ -1,7 +1,5 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { podsOrder } from '../../core/k3s/shutdown.ts'
+import { embeddedTexts } from '../../system/embedded-text.ts'
 
 // The units and settings of a muster machine are the files in src/os/rootfs. They are all below /usr/lib, so that a
 // site's files in /etc take precedence. The units start in this order:
@@ -23,13 +21,10 @@ export interface ImageFile {
   readonly mode: number
 }
 
-/** All units and settings of a muster machine, sorted by path. Reads the checkout, as every image build does. */
+/** All units and settings of a muster machine, sorted by path. */
 export function rootfsFiles(): readonly ImageFile[] {
-  const top = fileURLToPath(new URL('../rootfs', import.meta.url))
-  const files = readdirSync(top, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name))
-    .map((path) => ({ path: path.slice(top.length), text: readFileSync(path, 'utf8') }))
+  const texts = embeddedTexts(new URL('../rootfs', import.meta.url))
+  const files = Object.entries(texts).map(([path, text]) => ({ path: `/${path}`, text }))
   // The agent writes the same drop-in on other distributions.
   const shared = { path: `/usr/lib/systemd/system/${podsOrder.path}`, text: podsOrder.text }
   // The mode follows from the content, so that the checkout's umask cannot change the image.

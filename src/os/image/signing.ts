@@ -1,8 +1,9 @@
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { existsSync, linkSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { messageOf, MusterError, unreadable } from '../../errors/index.ts'
 import { privateKeyIn } from '../../system/pem.ts'
+import { scratchDirectory } from '../../system/disposable.ts'
 
 /** The private key that signs images, and the public key that is put into them. */
 export interface SigningKey {
@@ -19,7 +20,11 @@ export function signingKey(path: string, mayMake: boolean): SigningKey {
   if (mayMake && !existsSync(path)) {
     mkdirSync(dirname(path), { recursive: true })
     const { privateKey } = generateKeyPairSync('ed25519')
-    writeFileSync(path, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600, flag: 'wx' })
+    // A link never replaces a key, and a full disk leaves no empty one.
+    using scratch = scratchDirectory(`${path}.part-`)
+    const part = join(scratch.path, 'key')
+    writeFileSync(part, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600, flush: true })
+    linkSync(part, path)
   }
   try {
     const privateKey = privateKeyIn(readFileSync(path))

@@ -10,8 +10,8 @@ import type { NewEntry } from '../../system/tar.ts'
 export interface SystemContent {
   readonly version: string
   readonly epoch: number
-  /** PEM of the public key that signs the image. */
-  readonly imageKey: string
+  /** PEM of the public key that signs the image. A base image has none. */
+  readonly imageKey: string | undefined
   /** The distribution of the root and those that it is derived from, as os-release names them. */
   readonly like: readonly string[]
 }
@@ -37,6 +37,7 @@ const maskedGenerators: readonly string[] = [
 
 /** The files that turn a root into a muster machine: units, settings, names, keys, mount points. */
 export function systemEntries(content: SystemContent): readonly NewEntry[] {
+  const { imageKey } = content
   const units = rootfsFiles()
   return [
     ...units.map((unit) => ({ ...text(unit.path, unit.text), mode: unit.mode })),
@@ -53,7 +54,7 @@ export function systemEntries(content: SystemContent): readonly NewEntry[] {
     link('etc/sysctl.d/99-sysctl.conf', '../sysctl.conf'),
     // At boot, the clock is set to at least the time of this file: on some machines, it stops without power.
     text('/usr/lib/clock-epoch', ''),
-    text(`${systemPaths.imageKeys}/${keyName(content.imageKey)}.pem`, content.imageKey),
+    ...(imageKey === undefined ? [] : [text(`${systemPaths.imageKeys}/${keyName(imageKey)}.pem`, imageKey)]),
     text('/etc/machine-id', ''),
     text('/etc/hostname', `${hostName}\n`),
     // sudo looks up the machine's own name.

@@ -4,6 +4,7 @@ import { installDebianPackages } from '../../system/debian-packages.ts'
 import { MusterError } from '../../errors/index.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
 import { isExecutable } from '../../system/files.ts'
+import { debianKeyring } from './apt-sources.ts'
 
 /** Programs of the build machine, each with its Debian package: for every image, the default root, and another architecture. */
 const packageOf = {
@@ -16,7 +17,9 @@ const packageOf = {
     mmd: 'mtools',
     xz: 'xz-utils',
   },
-  base: { mmdebstrap: 'mmdebstrap', tar: 'tar' },
+  base: { mmdebstrap: 'mmdebstrap', tar: 'tar', [debianKeyring]: 'debian-archive-keyring' },
+  rootless: { newuidmap: 'uidmap' },
+  download: { npm: 'npm' },
   x86_64: crossTools('x86_64'),
   aarch64: crossTools('aarch64'),
 } as const
@@ -29,16 +32,18 @@ function crossTools(architecture: Architecture): Readonly<Record<string, string>
   }
 }
 
-type Purpose = keyof typeof packageOf
+export type Purpose = keyof typeof packageOf
 
 /** System programs are in these directories, which a user's PATH may lack. */
 const systemDirectories = ['/usr/sbin', '/usr/bin', '/sbin', '/bin']
 
 /** Programs that a build needs and this machine lacks, each with its Debian package. */
 export function missingTools(
-  purpose: Purpose = 'image',
+  purposes: Purpose | readonly Purpose[] = 'image',
 ): readonly { readonly name: string; readonly package: string }[] {
-  return Object.entries(packageOf[purpose])
+  return [purposes]
+    .flat()
+    .flatMap((purpose) => Object.entries<string>(packageOf[purpose]))
     .filter(([name]) =>
       name.startsWith('/')
         ? !existsSync(name)
@@ -51,7 +56,10 @@ export function missingTools(
  * Installs missing programs from Debian's packages, without starting any service. Throws ERR_IMAGE_TOOLS with the names
  * of all missing programs if that fails.
  */
-export async function provideTools(say: (line: string) => void, purpose: Purpose = 'image'): Promise<void> {
+export async function provideTools(
+  say: (line: string) => void,
+  purpose: Purpose | readonly Purpose[] = 'image',
+): Promise<void> {
   process.env['PATH'] = searchPath().join(delimiter)
   const missing = missingTools(purpose)
   if (missing.length === 0) return

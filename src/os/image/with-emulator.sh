@@ -1,5 +1,5 @@
 #!/bin/sh
-# with-emulator.sh RULE COMMAND...
+# sh -c SCRIPT SCRIPT RULE COMMAND...
 # Runs a command as root where programs of another architecture can be executed. RULE is a file of binfmt.d. It is
 # registered in a new user namespace (Linux 6.7), so nothing changes for the rest of the machine.
 set -eu
@@ -12,11 +12,11 @@ start)
     while [ "$(readlink /proc/$$/ns/user)" = "$outside" ]; do sleep 0.05; done
     for map in gid_map uid_map; do echo '0 0 65536' >/proc/$$/$map || kill $$; done
   ) &
-  MUSTER_EMULATOR_STEP=unmapped exec unshare --user sh "$0" "$@"
+  MUSTER_EMULATOR_STEP=unmapped exec unshare --user sh -c "$0" "$0" "$@"
   ;;
 unmapped)
   until [ "$(id -u)" = 0 ]; do sleep 0.05; done
-  MUSTER_EMULATOR_STEP=mapped exec unshare --mount sh "$0" "$@"
+  MUSTER_EMULATOR_STEP=mapped exec unshare --mount sh -c "$0" "$0" "$@"
   ;;
 mapped)
   if ! mount -t binfmt_misc none /proc/sys/fs/binfmt_misc; then

@@ -32,6 +32,8 @@ export const kernelParameters = {
   salt: 'muster.salt',
   /** Cloud-config in base64, set by hand or by the machine lab. */
   config: 'muster.config',
+  /** The owner's public image key, in an image that was made from a base. */
+  key: 'muster.key',
 } as const
 
 /** Line in the os-release of the boot entries of an image with a real k3s, which needs more memory than its double. */
@@ -217,3 +219,6 @@ export const persistentPaths: readonly string[] = [
 
 /** How often a new entry is tried before the loader leaves it alone. */
 export const bootTries = 3
+
+/** The first bytes of a base image. */
+export const baseMark = 'muster base '

@@ -37,6 +37,30 @@ export function encodeRecipes(recipes: Readonly<Record<string, Recipe>>): Buffer
   return deflateSync(JSON.stringify(recipes))
 }
 
+/** The same for a base image: uncompressed, and with room for another zlib's block headers, so that an edit always fits. */
+export function encodeEditableRecipes(recipes: Readonly<Record<string, Recipe>>): Buffer {
+  return Buffer.concat([deflateSync(JSON.stringify(recipes), { level: 0 }), Buffer.alloc(4_096)])
+}
+
+/** Recipes for entries in which a text was replaced by one of equal length, and which have these hashes afterwards. */
+export function editRecipes(
+  encoded: Buffer,
+  [from, to]: readonly [string, string],
+  hashes: Readonly<Record<string, string>>,
+): Buffer {
+  const edited = Object.entries(decodeRecipes(encoded)).map(([name, recipe]): [string, Recipe] => {
+    const parts = recipe.parts.map((part) =>
+      typeof part === 'string' ? btoa(atob(part).replace(from, to)) : part,
+    )
+    return [name, { sha256: hashes[name] ?? recipe.sha256, parts }]
+  })
+  return Buffer.concat([encodeEditableRecipes(Object.fromEntries(edited))], encoded.length)
+}
+
+function decodeRecipes(encoded: Uint8Array): Readonly<Record<string, Recipe>> {
+  return JSON.parse(inflateSync(encoded).toString()) as Record<string, Recipe>
+}
+
 /** Undefined if `installed` has no recipe for this file, or if the result is not what was built. */
 export function rebuildEntry(
   name: string,
@@ -44,7 +68,7 @@ export function rebuildEntry(
   read: (path: string) => Uint8Array,
 ): Buffer | undefined {
   const encoded = sectionContent(installed, recipesSection)
-  const recipe = encoded && (JSON.parse(inflateSync(encoded).toString()) as Record<string, Recipe>)[name]
+  const recipe = encoded && decodeRecipes(encoded)[name]
   if (recipe === undefined) return undefined
   const file = Buffer.concat(
     recipe.parts.map((part) => {

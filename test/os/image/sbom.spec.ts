@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { afterAll, expect, it } from 'vitest'
-import { repository } from '../../../src/os/image/agent-files.ts'
+import { repository } from '../../../src/os/image/kit.ts'
 import { assemble } from '../../../src/os/image/assemble.ts'
 import { diffImages, type ImageSummary, summarise } from '../../../src/os/image/diff.ts'
 import { mediaAsSource, openMedia } from '../../../src/os/image/media.ts'
 import { efiFiles } from '../../../src/os/image/root/boot-parts.ts'
-import { rootComponents } from '../../../src/os/image/sbom/components.ts'
+import { npmComponent, rootComponents } from '../../../src/os/image/sbom/components.ts'
 import { commandLineOf, makeUki } from '../../../src/os/image/stages/uki.ts'
 import { encodeManifest } from '../../../src/os/model/manifest.ts'
 import { file, rootOf, tinyRoot } from '../../support/tiny-root.ts'
@@ -26,7 +26,7 @@ async function sbomOf(
   said: string[] = [],
 ): Promise<Buffer> {
   const root = rootOf([...tinyRoot, ...(status === undefined ? [] : [file('var/lib/dpkg/status', status)])])
-  const agent = { entries: [], packages: [join(repository, 'node_modules/@libp2p/tcp')] }
+  const agent = { entries: [], components: [npmComponent(join(repository, 'node_modules/@libp2p/tcp'))] }
   const common = { version: '1.0.0', epoch: 0, imageKey: '', airgap: [], trees: [], epochSeconds: 1 }
   const additions = {
     ...common,

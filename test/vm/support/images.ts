@@ -13,6 +13,10 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { injectConfig } from '../../../src/os/image/inject.ts'
+import { openMedia } from '../../../src/os/image/media.ts'
+import { signingKey } from '../../../src/os/image/signing.ts'
+import { testImageKey } from '../../support/image-key.ts'
 
 // Images for the tests, with the contract double as k3s: two good ones, and newer ones that are bad in one way each.
 
@@ -51,7 +55,9 @@ ExecStart=/bin/sh -c 'until [ -S /run/muster/agent.sock ]; do sleep 2; done; exe
 }
 
 const variants = {
-  a: { version: '1.0.0', tree: {} },
+  /** Made from a base image. */
+  a: { version: '1.0.0', tree: {}, more: ['--as-base'] },
+  'b-from-base': { version: '1.1.0', tree: {}, more: ['--as-base'] },
   b: { version: '1.1.0', tree: {} },
   /** The first program exits at once, so the kernel panics. */
   panics: { version: '1.2.1', tree: { 'usr/lib/systemd/systemd': script('exit 1') } },
@@ -171,6 +177,7 @@ function buildIso(name: VariantName): string {
       scratch,
       ...(keys === undefined ? [] : ['--secure-boot', keysOf(keys)]),
       ...more,
+      ...['--key', more.includes('--as-base') ? publisherKey() : testImageKey()],
       '--out',
       output,
     ]
@@ -184,8 +191,9 @@ function buildIso(name: VariantName): string {
     process.stdout.write(`image ${name} built in ${((performance.now() - started) / 1_000).toFixed(1)} s\n`)
     rmSync(join(output, name), { recursive: true, force: true })
     mkdirSync(join(output, name))
-    renameSync(join(output, 'muster.iso'), iso)
-    renameSync(join(output, 'image'), join(output, name, 'image'))
+    const made = more.includes('--as-base') ? ['muster.base'] : ['muster.iso', 'image']
+    for (const each of made) renameSync(join(output, each), join(output, name, each))
+    if (more.includes('--as-base')) finishBase(join(output, name))
     if (more.includes('--board'))
       renameSync(join(output, 'muster-rpi4.img'), join(output, name, 'muster-rpi4.img'))
     writeFileSync(stamp, wanted)
@@ -193,6 +201,25 @@ function buildIso(name: VariantName): string {
   } finally {
     rmSync(scratch, { recursive: true, force: true })
   }
+}
+
+function publisherKey(): string {
+  const path = join(output, 'publisher.key')
+  signingKey(path, true)
+  return path
+}
+
+/** Makes the ISO of the base image in a directory, and unpacks its image beside it. */
+function finishBase(directory: string): void {
+  const flags = ['--base', 'muster.base', '--key', testImageKey(), '--config', '-', '--out', '.']
+  const options = { cwd: directory, input: '#cloud-config\nhostname: muster\n', stdio: 'pipe' } as const
+  execFileSync(process.execPath, [join(top, 'src/cli/main.ts'), 'iso', ...flags], options)
+  const media = openMedia(join(directory, 'muster.iso'))
+  injectConfig(media.path, '')
+  mkdirSync(join(directory, 'image'))
+  for (const name of media.files.keys())
+    if (!['config.yaml', 'netboot.efi'].includes(name))
+      writeFileSync(join(directory, 'image', name), media.read(name))
 }
 
 let knownHash: string | undefined

@@ -3,7 +3,7 @@ import { createPublicKey } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { imageCache } from '../../../src/os/image/build.ts'
+import { testImageKey } from '../../support/image-key.ts'
 import type { VmOptions } from '../../../src/lab/vm/up.ts'
 import type { VmLab } from '../../../src/lab/vm/vm-lab.ts'
 import { withVms } from './machines.ts'
@@ -31,7 +31,7 @@ export async function withInstalledVms(
 export function installFromHere(lab: VmLab, iso: string, source: string = top): void {
   const { directory } = lab.state
   const key = join(directory, 'image.pem')
-  const signingKey = readFileSync(join(imageCache, 'signing.key'))
+  const signingKey = readFileSync(testImageKey())
   writeFileSync(key, createPublicKey(signingKey).export({ type: 'spki', format: 'pem' }))
   const image = `dir:${join(dirname(iso), 'image')}`
   const words = ['--source', image, '--config', join(directory, 'config.yaml'), '--key', key]

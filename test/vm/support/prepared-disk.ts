@@ -16,7 +16,7 @@ import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import { configPaths, espPaths, partitionNames } from '../../../src/os/model/layout.ts'
 import type { HealthBaseline } from '../../../src/os/model/records.ts'
 import type { BootFacts } from '../../../src/os/model/slots.ts'
-import { imageCache } from '../../../src/os/image/build.ts'
+import { testImageKey } from '../../support/image-key.ts'
 import { bless } from '../../../src/os/install/boot-records.ts'
 import { installOnPath } from '../../../src/os/install/install-machine.ts'
 import { readInstallOptions } from '../../../src/os/install/install-options.ts'
@@ -47,7 +47,7 @@ export async function prepareDisk(
     writeFileSync(disk, '', { mode: 0o600 })
     truncateSync(disk, 8 * 2 ** 30)
     const key = join(scratch, 'key.pem')
-    const signingKey = readFileSync(join(imageCache, 'signing.key'))
+    const signingKey = readFileSync(testImageKey())
     writeFileSync(key, createPublicKey(signingKey).export({ type: 'spki', format: 'pem' }))
     const verify = await installer.readKeys([key])
     const { token } = newNetwork({ name: 'prepared' })

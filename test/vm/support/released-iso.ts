@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { copyFileSync, existsSync, mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { imageCache } from '../../../src/os/image/build.ts'
+import { testImageKey } from '../../support/image-key.ts'
 import { type Release, releasedSource } from '../../lab/support/release.ts'
 
 const treeOfDouble = fileURLToPath(
@@ -22,7 +22,7 @@ export function releasedIso(release: Release = '0.1.0'): string | undefined {
   if (existsSync(iso)) return iso
   const key = join(source, '.cache/image/signing.key')
   mkdirSync(dirname(key), { recursive: true })
-  copyFileSync(join(imageCache, 'signing.key'), key)
+  copyFileSync(testImageKey(), key)
   const double = join(dirname(source), 'double')
   execFileSync(process.execPath, [treeOfDouble, double], { stdio: ['ignore', 'ignore', 'inherit'] })
   const flags = ['--image-version', release, '--k3s', 'contract', '--tree', double, '--out', output]

@@ -3,13 +3,14 @@ import { join, resolve } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { MusterError } from '../../../errors/index.ts'
 import { card } from '../../model/card.ts'
-import { debianSources } from '../apt-sources.ts'
+import { debianSources, signedByDebian } from '../apt-sources.ts'
 import { suites } from '../packages.ts'
 import { removeTree } from '../remove-tree.ts'
 import { kernelsOf } from '../root/boot-parts.ts'
 import type { Root } from '../root/root.ts'
 import { runProgram } from '../run.ts'
 import { provideTools } from '../tools.ts'
+import { embeddedText } from '../../../system/embedded-text.ts'
 
 // A Raspberry Pi has no UEFI. Its firmware loads U-Boot from the first partition, and U-Boot provides it.
 
@@ -27,6 +28,7 @@ const firmwareConfig = 'arm_64bit=1\nenable_uart=1\nupstream_kernel=1\nkernel=u-
 interface Download {
   readonly cache: string
   readonly fresh: boolean
+  readonly mirrors?: readonly string[]
   readonly say: (line: string) => void
 }
 
@@ -45,7 +47,7 @@ export async function raspberryPiFiles(root: Root, download: Download): Promise<
     ]),
     ...trees,
     ['config.txt', Buffer.from(firmwareConfig)],
-    [card.bootScript, scriptImage(readFileSync(new URL('boot.cmd', import.meta.url)))],
+    [card.bootScript, scriptImage(Buffer.from(embeddedText(new URL('boot.cmd', import.meta.url))))],
   ])
 }
 
@@ -69,19 +71,18 @@ export function deviceTrees(root: Root, prefix: string): ReadonlyMap<string, Buf
 }
 
 /** They are only unpacked, and stay out of the root, so that the image is the same for every arm64 machine. */
-async function providePackages({ cache, fresh, say }: Download): Promise<string> {
+async function providePackages({ cache, fresh, mirrors, say }: Download): Promise<string> {
   const suite = suites['13']
   const directory = resolve(cache, `raspberry-pi-${suite}`)
   if (existsSync(directory) && !fresh) return directory
-  if (process.getuid?.() !== 0) throw new MusterError('ERR_IMAGE_RIGHTS')
-  const sources = debianSources(suite)
-  if (sources.length === 0) throw new MusterError('ERR_IMAGE_MIRROR', { suite })
+  const sources = debianSources(suite, mirrors).map(signedByDebian)
   await provideTools(say, 'base')
   say("downloading U-Boot and the Raspberry Pi's firmware (cached for later builds)")
   const work = `${directory}.part`
   removeTree(work)
   mkdirSync(work, { recursive: true })
-  const options = ['--mode=root', '--variant=extract', '--architectures=arm64', '--skip=check/qemu']
+  const mode = process.getuid?.() === 0 ? 'root' : 'chrootless'
+  const options = [`--mode=${mode}`, '--variant=extract', '--architectures=arm64', '--skip=check/qemu']
   await runProgram(['mmdebstrap', ...options, '--include=raspi-firmware,u-boot-rpi', suite, work, ...sources])
   removeTree(directory)
   renameSync(work, directory)

@@ -46,13 +46,14 @@ mount -t tmpfs -o mode=0755,nosuid,nodev run /run
 mkdir -p -m 0755 $state $top
 tell "initrd started"
 
-mode='' root='' blocks='' salt=''
+mode='' root='' blocks='' salt='' imageKey=''
 for word in $(cat /proc/cmdline); do
   case $word in
     muster.mode=*) mode=${word#*=} ;;
     muster.root=*) root=${word#*=} ;;
     muster.blocks=*) blocks=${word#*=} ;;
     muster.salt=*) salt=${word#*=} ;;
+    muster.key=*) imageKey=${word#*=} ;;
   esac
 done
 [ -n "$root" ] && [ -n "$blocks" ] && [ -n "$salt" ] || fail "the kernel command line does not specify an image"
@@ -254,6 +255,12 @@ mount -t tmpfs -o mode=0755,nodev,size=50% overlay $state/overlay
 mkdir $state/overlay/upper $state/overlay/work
 mount -t overlay -o "lowerdir=$state/root,upperdir=$state/overlay/upper,workdir=$state/overlay/work" overlay $top ||
   fail "the overlay file system cannot be mounted"
+
+# The root of a base image has no key: its owner's is in the boot entry. A root that has one gets no other.
+if [ -n "$imageKey" ] && [ ! -e $top/usr/lib/muster/image-keys ]; then
+  mkdir $top/usr/lib/muster/image-keys
+  printf '%s\n' '-----BEGIN PUBLIC KEY-----' "$imageKey" '-----END PUBLIC KEY-----' >$top/usr/lib/muster/image-keys/owner.pem
+fi
 
 # --- partitions of the same disk -----------------------------------------------------------------------------
 

@@ -8,18 +8,21 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs'
+import { userInfo } from 'node:os'
 import { join, resolve } from 'node:path'
 import { MusterError } from '../../../errors/index.ts'
 import { architectures } from '../../../system/architectures.ts'
 import { sha256 } from '../../../system/sha256.ts'
-import { debianSources } from '../apt-sources.ts'
-import { withEmulator } from '../emulator.ts'
+import { debianSources, signedByDebian } from '../apt-sources.ts'
+import { canRunInChroot, withEmulator } from '../emulator.ts'
 import { dpkgOptions, packagesOf, type Recipe, suites } from '../packages.ts'
 import { removeTree } from '../remove-tree.ts'
 import { runProgram } from '../run.ts'
-import { provideTools } from '../tools.ts'
+import { provideTools, type Purpose } from '../tools.ts'
+import { readIfPossible } from '../../../system/files.ts'
+import { orElse } from '../../../core/model/or-else.ts'
 
-// The default root, made by mmdebstrap and cached as a tar archive. No other part of a build needs root or a mirror.
+// The default root, made by mmdebstrap and cached as a tar archive. No other part of a build needs privileges or a mirror.
 
 /** Raise this number when the same packages give a different root: it is part of the cache key. */
 const revision = 3
@@ -30,35 +33,40 @@ const extrasName = 'extras'
 
 /**
  * Returns the path of the cached Debian root for a recipe and more packages, and builds it if it does not exist. If a
- * cached root lacks only some of the packages, they are installed on top of it. Building throws ERR_IMAGE_RIGHTS
- * without root, ERR_IMAGE_MIRROR without a package source, ERR_IMAGE_COMMAND if a package is missing.
+ * cached root lacks only some of the packages, they are installed on top of it. Building throws ERR_IMAGE_RIGHTS,
+ * ERR_IMAGE_MIRROR, and ERR_IMAGE_COMMAND if a package is missing.
  */
 export async function provideBase(
   cache: string,
   recipe: Recipe,
   packages: readonly string[],
-  { fresh = false, say }: { readonly fresh?: boolean; readonly say: (line: string) => void },
+  {
+    fresh = false,
+    mirrors,
+    say,
+  }: {
+    readonly fresh?: boolean
+    readonly mirrors?: readonly string[] | undefined
+    readonly say: (line: string) => void
+  },
 ): Promise<string> {
-  const standard = packagesOf(recipe)
-  const extras = [...new Set(packages)].filter((name) => !standard.includes(name)).toSorted()
-  const family = `base-${keyOf([revision, recipe.debian, standard, dpkgOptions(recipe)])}`
-  const directory = resolve(cache, `${family}-${keyOf(extras)}`)
+  const { standard, extras, family, directory } = cacheEntry(cache, recipe, packages)
   const archive = join(directory, archiveName)
   if (existsSync(directory) && !fresh) {
     say(`using cached Debian packages from ${dayOf(archive)}; --fresh updates them`)
     return archive
   }
-  if (process.getuid?.() !== 0) throw new MusterError('ERR_IMAGE_RIGHTS')
   const suite = suites[recipe.debian]
-  const sources = debianSources(suite)
-  if (sources.length === 0) throw new MusterError('ERR_IMAGE_MIRROR', { suite })
+  const sources = debianSources(suite, mirrors).map(signedByDebian)
   const { architecture = 'x86_64' } = recipe
-  await provideTools(say, 'base')
+  await provideTools(say, toolsForRoot(cache, recipe, packages, fresh))
+  const isRoot = process.getuid?.() === 0
   const work = `${directory}.part`
   removeTree(work)
   mkdirSync(work, { recursive: true })
   try {
-    const parent = fresh ? undefined : closestRoot(cache, family, extras)
+    // In a user namespace, mmdebstrap runs as another user, who may not enter the cache.
+    const parent = fresh || !isRoot ? undefined : closestRoot(cache, family, extras)
     say(
       parent === undefined
         ? `building a Debian ${recipe.debian} root with ${standard.length + extras.length} packages (cached for later builds)`
@@ -66,14 +74,21 @@ export async function provideBase(
     )
     const options = parent === undefined ? fromNothing(recipe, extras) : onTopOfParent
     const target = [`--architectures=${architectures[architecture].name}`, '--skip=check/qemu']
-    const command = ['mmdebstrap', '--mode=root', '--format=tar', ...target, ...options, suite]
+    const command = [
+      'mmdebstrap',
+      `--mode=${isRoot ? 'root' : 'unshare'}`,
+      '--format=tar',
+      ...target,
+      ...options,
+      suite,
+    ]
     await runProgram(withEmulator(architecture, [...command, join(work, archiveName), ...sources]), {
       environment: {
         DEBIAN_FRONTEND: 'noninteractive',
         // The kernel's package would build an initrd that nothing boots.
         INITRD: 'No',
         SOURCE_DATE_EPOCH: '1',
-        TMPDIR: work,
+        TMPDIR: isRoot ? work : '/var/tmp',
         QEMU_CPU: architectures[architecture].emulatedCpu,
         MUSTER_PARENT: parent ?? '',
         MUSTER_PACKAGES: extras.join(' '),
@@ -91,6 +106,35 @@ export async function provideBase(
     removeTree(work)
   }
   return archive
+}
+
+/** The tools that `provideBase` would need. Throws ERR_IMAGE_RIGHTS if this user could not run them. */
+export function toolsForRoot(
+  cache: string,
+  recipe: Recipe,
+  packages: readonly string[],
+  fresh: boolean,
+): readonly Purpose[] {
+  if (!fresh && existsSync(cacheEntry(cache, recipe, packages).directory)) return []
+  const uid = process.getuid?.()
+  if (uid === 0) return ['base']
+  const names = new Set([String(uid), orElse(() => userInfo().username, undefined)])
+  const hasIds = readIfPossible('/etc/subuid')
+    ?.split('\n')
+    .some((line) => names.has(line.split(':')[0]))
+  if (!hasIds || !canRunInChroot(recipe.architecture ?? 'x86_64')) throw new MusterError('ERR_IMAGE_RIGHTS')
+  return ['base', 'rootless']
+}
+
+function cacheEntry(
+  cache: string,
+  recipe: Recipe,
+  packages: readonly string[],
+): { standard: readonly string[]; extras: readonly string[]; family: string; directory: string } {
+  const standard = packagesOf(recipe)
+  const extras = [...new Set(packages)].filter((name) => !standard.includes(name)).toSorted()
+  const family = `base-${keyOf([revision, recipe.debian, standard, dpkgOptions(recipe)])}`
+  return { standard, extras, family, directory: resolve(cache, `${family}-${keyOf(extras)}`) }
 }
 
 function fromNothing(recipe: Recipe, extras: readonly string[]): readonly string[] {

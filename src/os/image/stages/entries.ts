@@ -15,6 +15,7 @@ export function makeEntries(
   { kernel, initrd }: Pick<UkiParts, 'kernel' | 'initrd'>,
   network: ReturnType<typeof networkInitrd>,
   make: (mode: BootMode, parts?: Partial<UkiParts>) => Buffer,
+  encode: typeof encodeRecipes = encodeRecipes,
 ): ReadonlyMap<string, Buffer> {
   // The kernel expects an uncompressed archive at a multiple of four bytes.
   const padding = Buffer.alloc(4 - (initrd.length % 4))
@@ -24,7 +25,7 @@ export function makeEntries(
     [{ section: '.linux' }, kernel],
     [{ section: '.initrd' }, initrd],
   ]
-  const recipes = encodeRecipes({
+  const recipes = encode({
     [imageFiles.recovery]: recipeOf(recovery, shared),
     [netbootFile]: recipeOf(netboot, [...shared, ...network.shared]),
   })

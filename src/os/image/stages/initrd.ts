@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { constants, zstdCompressSync } from 'node:zlib'
 import { persistentPaths } from '../../model/layout.ts'
 import { librariesOf } from '../elf.ts'
@@ -7,9 +6,13 @@ import type { Root } from '../root/root.ts'
 import { readModules } from '../root/module-files.ts'
 import { type CpioEntry, cpioArchive, cpioFiles } from './cpio.ts'
 import { alwaysLoaded, initrdModules, moduleLists, watchdogOptions } from './modules.ts'
+import { embeddedTexts } from '../../../system/embedded-text.ts'
 
 /** Reads a script from `src/os/image/initrd`. */
-const script = (name: string): Buffer => readFileSync(new URL(`../initrd/${name}`, import.meta.url))
+export function script(name: string): Buffer {
+  const scripts = embeddedTexts(new URL('../initrd', import.meta.url))
+  return Buffer.from(scripts[name]!)
+}
 
 /** Time until systemd must have taken over the watchdog. systemd then uses the same (`RuntimeWatchdogSec`). */
 const watchdogSeconds = 180

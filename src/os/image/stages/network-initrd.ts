@@ -1,8 +1,8 @@
-import { readFileSync } from 'node:fs'
 import type { SharedPart } from '../../netboot/entry-recipes.ts'
 import type { Root } from '../root/root.ts'
 import { cpioArchive, cpioFiles } from './cpio.ts'
 import { initrdModules, moduleLists, networkModules } from './modules.ts'
+import { script } from './initrd.ts'
 
 /** Folders with the firmware without which common network cards have no link. */
 const firmwareFolders = ['bnx2', 'bnx2x', 'intel/ice/ddp', 'rtl_nic', 'tigon']
@@ -29,9 +29,7 @@ export function networkInitrd(
   const lists = [...moduleLists(text, present, added)].map(
     ([name, list]) => [`${modules}/${name}`, Buffer.from(list)] as const,
   )
-  const scripts = ['netboot.sh', 'lease.sh'].map(
-    (name) => [`etc/muster/${name}`, readFileSync(new URL(`../initrd/${name}`, import.meta.url))] as const,
-  )
+  const scripts = ['netboot.sh', 'lease.sh'].map((name) => [`etc/muster/${name}`, script(name)] as const)
   return {
     archive: cpioArchive(cpioFiles(new Map([...copied, ...lists, ...scripts]), 0o755)),
     shared: copied.map(([path, content]) => [{ path: `usr/${path}` }, content]),

@@ -1,0 +1,114 @@
+import { createHash } from 'node:crypto'
+import { readSync } from 'node:fs'
+import { type FileHandle, open, rm } from 'node:fs/promises'
+import { replaceFile } from '../../../system/files.ts'
+import { readAt } from '../../../system/read-at.ts'
+import { imageFiles, kernelParameters, mediaConfigBytes, netbootFile } from '../../model/layout.ts'
+import { encodeManifest, type FileDigest, type ImageManifest, parseManifest } from '../../model/manifest.ts'
+import { readSections, usedBytes } from '../../model/pe.ts'
+import { ukiHeadBytes } from '../../model/uki.ts'
+import { editRecipes, recipesSection } from '../../netboot/entry-recipes.ts'
+import { writeAll } from '../inject.ts'
+import { fileOf, type InstallMedia, openMedia, paddedConfig } from '../media.ts'
+import { signBytes, type SigningKey } from '../signing.ts'
+import { blankKey, keyText, unusable } from './header.ts'
+import type { OpenBase } from './read-base.ts'
+
+export interface Owner {
+  readonly key: SigningKey
+  /** Cloud-config, checked by the caller. */
+  readonly config: string
+  /** May refuse the verified ISO, before that replaces the previous one. */
+  readonly check: (iso: string) => Promise<void>
+  readonly signal: AbortSignal
+  readonly onProgress?: (share: number) => void
+}
+
+/** The disk starts to write after so many bytes, instead of idling until the end. */
+const flushBytes = 32 * 2 ** 20
+
+/**
+ * Copies the ISO of a base image, verifies it, and fills in its blanks. Nothing changes its size or place, so no file
+ * system is rewritten. A failure leaves the previous ISO. Throws ERR_BASE_IMAGE, ERR_IMAGE_CONFIG_SIZE.
+ */
+export async function writeOwnerIso(base: OpenBase, output: string, owner: Owner): Promise<ImageManifest> {
+  const config = paddedConfig(owner.config, mediaConfigBytes)
+  return replaceFile(output, async (part) => {
+    // A leftover file would keep its permissions.
+    await rm(part, { force: true })
+    await using file = await open(part, 'wx+', 0o600)
+    await copyVerified(base, file, owner)
+    await owner.check(part)
+    const media = openMedia(part)
+    const manifest = insertKey(base, media, file.fd, owner.key)
+    const encoded = encodeManifest(manifest)
+    const files = {
+      [imageFiles.manifest]: encoded,
+      [imageFiles.signature]: signBytes(encoded, owner.key),
+      [imageFiles.config]: config,
+    }
+    for (const [name, content] of Object.entries(files)) {
+      const { offset, bytes } = fileOf(media, name)
+      if (bytes !== content.length) throw unusable(base.name, `its ${name} needs another version of muster`)
+      writeAll(file.fd, content, offset)
+    }
+    await file.sync()
+    return manifest
+  })
+}
+
+async function copyVerified(base: OpenBase, file: FileHandle, { signal, onProgress }: Owner): Promise<void> {
+  const { name, header } = base
+  const hash = createHash('sha256')
+  let [bytes, flushed] = [0, Promise.resolve()]
+  for await (const chunk of base.iso()) {
+    signal.throwIfAborted()
+    if (bytes + chunk.length > header.bytes) throw unusable(name, 'it is longer than its signed size')
+    const writing = file.write(chunk, { position: bytes })
+    hash.update(chunk)
+    const { bytesWritten } = await writing
+    writeAll(file.fd, chunk.subarray(bytesWritten), bytes + bytesWritten)
+    bytes += chunk.length
+    onProgress?.(bytes / header.bytes)
+    if (bytes % flushBytes >= chunk.length) continue
+    flushed = flushed.then(() => file.datasync())
+    // Reported after the loop.
+    flushed.catch(() => undefined)
+  }
+  await flushed
+  if (bytes < header.bytes) throw unusable(name, `it is truncated: ${header.bytes - bytes} bytes are missing`)
+  if (hash.digest('hex') !== header.sha256) throw unusable(name, 'its content does not match its signature')
+}
+
+/** Puts the owner's public key into every boot entry. Returns the manifest with their new digests. */
+function insertKey(
+  { name, header }: OpenBase,
+  media: InstallMedia,
+  fd: number,
+  key: SigningKey,
+): ImageManifest {
+  const parsed = parseManifest(media.read(imageFiles.manifest))
+  const sections = readSections(media.read(imageFiles.installed, ukiHeadBytes))
+  const section = sections?.find((each) => each.name === recipesSection)
+  if (!parsed.ok || section === undefined) throw unusable(name, 'its ISO needs another version of muster')
+  const argument = `${kernelParameters.key}=${keyText(key.privateKey)}`
+  for (const offset of header.blanks) writeAll(fd, Buffer.from(argument), offset)
+
+  // The installed entry describes two others, so its digest comes last.
+  const digest = (file: string): FileDigest => digestOf(fd, fileOf(media, file))
+  const recovery = digest(imageFiles.recovery)
+  const hashes = { [imageFiles.recovery]: recovery.sha256, [netbootFile]: digest(netbootFile).sha256 }
+  const offset = fileOf(media, imageFiles.installed).offset + section.fileOffset
+  writeAll(fd, editRecipes(readAt(fd, offset, usedBytes(section))!, [blankKey, argument], hashes), offset)
+  const changed = { [imageFiles.recovery]: recovery, [imageFiles.installed]: digest(imageFiles.installed) }
+  return { ...parsed.manifest, files: { ...parsed.manifest.files, ...changed } }
+}
+
+function digestOf(fd: number, { offset, bytes }: ReturnType<typeof fileOf>): FileDigest {
+  const [hash, buffer] = [createHash('sha256'), Buffer.alloc(2 ** 18)]
+  for (let done = 0; done < bytes; done += buffer.length) {
+    const count = readSync(fd, buffer, 0, Math.min(buffer.length, bytes - done), offset + done)
+    hash.update(buffer.subarray(0, count))
+  }
+  return { bytes, sha256: hash.digest('hex') }
+}
