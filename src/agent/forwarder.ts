@@ -1,0 +1,1 @@
+export { runForwarder } from '../components/forwarder.ts'
