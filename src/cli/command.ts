@@ -139,7 +139,12 @@ export const outputFlag: Readonly<Record<'output', Flag>> = {
 
 /** Flag of every command that inspects the machine itself. */
 export const rootFlag: Readonly<Record<'root', Flag>> = {
-  root: { type: 'string', value: 'DIR', summary: 'root directory of the machine ($MUSTER_ROOT)' },
+  root: {
+    type: 'string',
+    mayBeEmpty: true,
+    value: 'DIR',
+    summary: 'root directory of the machine ($MUSTER_ROOT)',
+  },
 }
 
 /** Flag of every command with a subject. It may also stand before the command. */
@@ -151,7 +156,12 @@ export const hostFlag: Flag = {
 
 /** Flags of every command that talks to an agent. */
 export const agentFlags: Readonly<Record<'root' | 'socket', Flag>> = {
-  root: { type: 'string', value: 'DIR', summary: 'root directory of the agent ($MUSTER_ROOT)' },
+  root: {
+    type: 'string',
+    mayBeEmpty: true,
+    value: 'DIR',
+    summary: 'root directory of the agent ($MUSTER_ROOT)',
+  },
   socket: { type: 'string', value: 'PATH', summary: "the agent's API socket ($MUSTER_SOCKET)" },
 }
 

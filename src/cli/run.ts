@@ -43,6 +43,8 @@ export async function runCommandLine(
     }
     const typed = { command: found.command, words: given, flags, terminal, signal, commands }
     const invocation = inSite(typed, site)
+    if (flags.text('root') === '' && [...destructive, 'install'].includes(found.command.path.join(' ')))
+      throw usage('--root needs a value (DIR)')
     if (hosts.length > 1 && !found.command.takesHosts) throw usage('--host is given twice')
     if (hosts.length > 1) return await runCommand({ ...invocation, hosts })
     const host = hostOf(found.command, given, hosts[0], terminal)

@@ -4,6 +4,7 @@ import { dataDiskFaults } from '../system/data-disk-state.ts'
 import { machineMarks } from '../system/machine-marks.ts'
 import type { OffReason } from '../core/k3s/types.ts'
 import type { Distribution } from '../core/ports.ts'
+import { checkFstabDisks, requiredMounts } from '../os/boot/fstab-disks.ts'
 
 /**
  * Switches k3s off if the configuration says so, or if the partition with its data is not mounted. Otherwise, a server
@@ -15,13 +16,15 @@ export function k3sWhereAllowed(
 ): Distribution {
   if (!enabled) return withoutK3s(k3s, 'K3sOff')
   if (existsSync(join(root, machineMarks.persistFailed))) return withoutK3s(k3s, 'DataUnreachable')
-  return existsSync(join(root, machineMarks.dataDisks)) ? withDataDisks(k3s, root) : k3s
+  const hasFstabDisks = existsSync(join(root, machineMarks.boot)) && requiredMounts(root).length > 0
+  return hasFstabDisks || existsSync(join(root, machineMarks.dataDisks)) ? withDataDisks(k3s, root) : k3s
 }
 
 /** k3s is off while a data disk is not mounted, and is otherwise unchanged. */
 function withDataDisks(k3s: Distribution, root: string): Distribution {
   const observe: Distribution['observe'] = async () => {
-    const [observation, [fault]] = await Promise.all([k3s.observe(), dataDiskFaults(root)])
+    const [observation, faults] = await Promise.all([k3s.observe(), dataDiskFaults(root)])
+    const [fault] = [...faults, ...checkFstabDisks(root)]
     if (fault === undefined) return observation
     const offText = { ...fault, message: `k3s is waiting because ${fault.message}` }
     return { ...observation, off: 'DataDiskUnavailable', offText }

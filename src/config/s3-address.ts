@@ -26,7 +26,7 @@ export function readS3Address(block: S3Block, statements: Statements): S3Address
     if (url === null && written !== '') statements.error(`${key}.endpoint`, 'is not a valid URL')
     return { endpoint: written, region: '', bucket, prefix: '' }
   }
-  const hasBucketInHost = isBucketInHost(url, bucket, block.path_style, statements)
+  const hasBucketInHost = isBucketInHost(url, bucket, block, statements)
   const { base, folder } = splitPath(url, bucket, hasBucketInHost, statements)
   if (hasBucketInHost && !url.hostname.startsWith(`${bucket}.`)) url.hostname = `${bucket}.${url.hostname}`
   const inPrefix = namesOf(`${block.prefix ?? ''}/`.replace(`s3://${bucket}/`, ''))
@@ -49,15 +49,20 @@ function namesOf(path: string): readonly string[] {
 function isBucketInHost(
   { hostname }: URL,
   bucket: string,
-  isPathStyle: boolean | undefined,
+  { endpoint = '', path_style: isPathStyle }: S3Block,
   statements: Statements,
 ): boolean {
   if (isPathStyle === false && /^[\d.]+$|:/.test(hostname))
     statements.error(`${key}.path_style`, 'must be true for an endpoint that is an IP address')
+  const named = /^(.+)\.s3[.-](?!.*vpce).*amazonaws\.com$/.exec(hostname)?.[1] ?? bucket
+  if (named !== bucket)
+    statements.warning(`${key}.endpoint`, `is the address of the bucket \`${named}\`, not of \`${bucket}\``)
   if (isPathStyle !== undefined) return !isPathStyle
   if (!hostname.startsWith(`${bucket}.`)) return false
   // `backups.example.org` may well be a server with a bucket `backups`.
-  const isInHost = serviceHost.test(hostname.slice(bucket.length + 1))
+  // With a plain origin, released versions name the bucket in the path, and a key's policy may allow only that place.
+  const isInHost =
+    !/^https?:\/\/[^/]+\/?$/.test(endpoint) && serviceHost.test(hostname.slice(bucket.length + 1))
   statements.warning(
     `${key}.endpoint`,
     `already contains the name of the bucket; uploads ${isInHost ? 'do not repeat' : 'repeat'} it in the path`,

@@ -37,15 +37,20 @@ export async function dataDiskFaults(root: string): Promise<readonly DataDiskFau
   return all
 }
 
-function mountFault(mountinfo: string, mount: string): string | undefined {
+/** The fields of the uppermost mount at a path (proc_pid_mountinfo(5)). */
+export function topMount(mountinfo: string, mount: string): readonly string[] | undefined {
   const escaped = mount.replaceAll(
     /[ \t\\]/g,
     (each) => `\\${each.charCodeAt(0).toString(8).padStart(3, '0')}`,
   )
-  const fields = mountinfo
+  return mountinfo
     .split('\n')
     .map((line) => line.split(' '))
     .findLast((each) => each[4] === escaped)
+}
+
+function mountFault(mountinfo: string, mount: string): string | undefined {
+  const fields = topMount(mountinfo, mount)
   // Underneath may be a directory of /persist, which is not the root of its file system.
   if (fields?.[3] !== '/') return 'was unmounted'
   return /(^|,)(ro|emergency_ro|shutdown)(,|$)/.test(fields.at(-1) ?? '') ? 'has become read-only' : undefined

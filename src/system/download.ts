@@ -3,7 +3,7 @@ import { pipeline, type Readable } from 'node:stream'
 import { createBrotliDecompress, createUnzip } from 'node:zlib'
 import { sendRequest } from './http.ts'
 import { namingProxy, outboundAgent, unreached } from './outbound.ts'
-import type { Environment } from './proxy.ts'
+import { type Environment, proxyOf } from './proxy.ts'
 import { bodyStart, reasonIn, Refusal, withRetries } from './refusal.ts'
 
 export interface DownloadOptions {
@@ -36,7 +36,10 @@ export async function openUrl(url: string, options: DownloadOptions): Promise<Do
 }
 
 async function follow(url: URL, options: DownloadOptions, redirects = 0): Promise<IncomingMessage> {
-  const { environment, signal } = options
+  const { signal, say } = options
+  const isSocks = /^socks/i.test(proxyOf(url, options.environment) ?? '')
+  if (isSocks) say?.(`SOCKS proxies are not supported; connecting to ${url.host} directly`)
+  const environment = isSocks ? {} : options.environment
   const agent = outboundAgent(url, { environment, signal, silenceMs: silence.ms })
   const headers = { 'user-agent': 'muster', accept: '*/*' }
   const response = await sendRequest({ url, headers, agent, silence, signal }).catch((error: unknown) => {

@@ -1,4 +1,6 @@
 // Proves that validation finds what would fail or be lost on a machine, and that a machine with such a file still boots.
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
 import { readdirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -88,6 +90,10 @@ it.each(
     ['install: {device: /dev/nvme0n1p1}', 'names a partition'],
     ['install: {device: /dev/nvme0}', 'names a controller'],
     ['install: {device: /dev/disk/by-id/}', 'is incomplete'],
+    ['install: {device: /dev/$DISK}', 'a variable'],
+    ['install: {device: "/dev/sda "}', 'a blank'],
+    [fstab('UUID= /data ext4 defaults 0 2'), 'names no disk'],
+    [fstab('LABEL=a /data ext4 defaults\nLABEL=b /data ext4 defaults'), 'line 1 already mounts /data'],
     ['install: {device: /dev/md0}', 'RAID'],
     ['install: {device: /dev/sd*}', 'takes no pattern'],
     ['install: {disk: {max_size: 500M}}', 'max_size is below'],
@@ -142,6 +148,46 @@ it.each([
   expect(said(text)).toBe('')
 })
 
+const script = (text: string): string => `runcmd: [${JSON.stringify(text)}]\n`
+
+it.each([
+  backups + script('for d in /srv /b; do mount $d; done'),
+  backups + script('D=/srv\nmount LABEL=d "$D"'),
+  backups + script('mount -t nfs nas:/b \\\n  /srv'),
+  backups + script('cat >>/etc/fstab <<E\nLABEL=d /srv ext4 defaults 0 2\nE'),
+  backups + script('zpool import srv'),
+  backups + file('/etc/systemd/system/a.service', '[Service]\nExecStart=/bin/mount nas:/b /srv'),
+  backups + file('/etc/udev/rules.d/a.rules', 'ACTION=="add", RUN+="/bin/systemd-mount $devnode /srv"'),
+  backups + file('/etc/auto.master.d/a.autofs', '/srv /etc/auto.nas'),
+  script('ln -sf /etc/ca.crt /var/lib/rancher/k3s/server/tls/server-ca.crt'),
+  script('ln -s /etc/policies /var/lib/rancher/k3s/server/'),
+  file('/etc/systemd/network/a.network', '[Match]\nName=en*\n[Network]\n') +
+    script('cat /config/address >>/etc/systemd/network/a.network'),
+  `k3s: {args: [--resolv-conf=/etc/pods]}\n${file('/etc/pods', 'search a')}${script('cat /config/dns >>/etc/pods')}`,
+])('does not refuse what a program completes on the machine: case %#', (text) => {
+  expect(said(text)).not.toMatch(/^error/m)
+})
+
+it('the boot server of a node refuses what validation refuses', async () => {
+  const server = fork(
+    join(import.meta.dirname, '../../src/cli/main.ts'),
+    ['machine', 'serve-netboot', '--root', machine.root],
+    { execArgv: [] },
+  )
+  server.send({ config: 'timezone: Mars', interface: 'none' })
+  const [[message]] = await Promise.all([once(server, 'message'), once(server, 'exit')])
+  expect(JSON.stringify(message)).toContain('unknown time zone')
+}, 60_000)
+
+it.each([
+  ['status', '--root', ''],
+  ['agent', '--root', ''],
+  ['machine', 'status', '--root', ''],
+  ['netboot', 'open', '--interface', ''],
+])('a command takes an empty value that means the default: %s %s', async (...words) => {
+  expect((await muster([...words, '--help'])).code).toBe(0)
+})
+
 it('the installer refuses what validation refuses', async () => {
   machine.file(
     '/etc/muster/site.yaml',
@@ -162,6 +208,7 @@ it('the installer refuses what validation refuses', async () => {
 it.each([
   [['install', '--dry-run', '--device', ''], '--device needs a value'],
   [['machine', 'rollback', '--reason', '--force'], '--reason needs a value'],
+  [['machine', 'reset', '--root', '', '--dry-run'], '--root needs a value'],
   [['status', '--socket='], '--socket needs a value'],
   [['config', 'validate', ''], 'FILE is empty'],
   [['machine', 'reset', '--level', 'data', '--dry-run'], 'MUSTER_HOST is empty'],

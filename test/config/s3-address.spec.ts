@@ -16,7 +16,9 @@ it.each([
   [{ endpoint: 's3.example.org' }, { endpoint }],
   [{ endpoint: `${endpoint}/shop/far%20north/` }, { endpoint, prefix: 'far north' }],
   [{ endpoint: `${endpoint}/storage/v1/s3` }, { endpoint: `${endpoint}/storage/v1/s3` }],
-  [{ endpoint: 'https://shop.s3.example.org' }, { hasBucketInHost: true }],
+  // Released versions upload to this path.
+  [{ endpoint: 'https://shop.s3.example.org' }, { hasBucketInHost: false }],
+  [{ endpoint: 'https://shop.s3.example.org/north' }, { hasBucketInHost: true, prefix: 'north' }],
   [{ endpoint: 'https://shop.s3.example.org', path_style: true }, { hasBucketInHost: false }],
   [{ endpoint: 'https://shop.example.org' }, { hasBucketInHost: false }],
   [{ path_style: false }, { endpoint: 'https://shop.s3.example.org', hasBucketInHost: true }],
@@ -37,6 +39,7 @@ it.each([
 it.each([
   [{ endpoint: 'https://shop.s3.example.org' }, 'already contains the name of the bucket'],
   [{ endpoint: `${endpoint}/browser/shop` }, 'does not begin with the bucket'],
+  [{ endpoint: 'https://other.s3.eu-west-1.amazonaws.com' }, 'of the bucket `other`'],
   [{ endpoint: 'https://pub-1.r2.dev' }, 'address for browsers'],
   [{ endpoint: 'https://s3.eu-west-1.amazonaws.com', region: 'us-east-2' }, 'differs from the region'],
   [{ bucket: 'shop/north', prefix: 'south' }, 'different folders'],

@@ -49,6 +49,29 @@ it.each([
   expect(server.requests).toMatchObject([{ url, headers: { 'proxy-authorization': `Basic ${btoa(login)}` } }])
 })
 
+it("downloads at boot from a server that k3s' proxy does not reach", async () => {
+  for (const name of ['HTTP_PROXY', 'http_proxy', 'NO_PROXY', 'no_proxy']) vi.stubEnv(name, undefined)
+  using root = scratchDirectory(join(tmpdir(), 'muster-download-'))
+  await using proxy = await MockRegistry.start()
+  proxy.intercept = (_, response) => response.writeHead(404).end()
+  server.intercept = (_, response) => response.end('keys')
+  mkdirSync(join(root.path, 'etc/muster'), { recursive: true })
+  writeFileSync(join(root.path, 'etc/muster/site.yaml'), `k3s: { env: { HTTP_PROXY: '${proxy.host}' } }`)
+  const url = `http://${server.host.replace('127.0.0.1', '0.0.0.0')}/keys`
+  const machine = openMachine(root.path, () => undefined)
+  expect(String(await machine.fetch(url, 60_000))).toBe('keys')
+  server.intercept = proxy.intercept
+  await expect(machine.fetch(url, 60_000)).rejects.toThrow('through the proxy')
+})
+
+it('downloads directly, and says so, if the proxy speaks SOCKS', async () => {
+  server.intercept = (_, response) => response.end('text')
+  const say = vi.fn<(line: string) => void>()
+  const environment = { HTTP_PROXY: `socks5://${server.host}` }
+  await fetchBytes(`http://${server.host.replace('127.0.0.1', '0.0.0.0')}/`, 60_000, { environment, say })
+  expect(say).toHaveBeenCalledWith(expect.stringContaining('SOCKS'))
+})
+
 it('retries when the server asks it to, and says so', async () => {
   server.intercept = (_, response) =>
     response.writeHead(server.requests.length === 1 ? 429 : 200, { 'retry-after': '0' }).end('text')

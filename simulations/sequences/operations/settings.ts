@@ -6,6 +6,8 @@ import { repository } from '../site/images.ts'
 import { idsOf, save } from './arrange.ts'
 
 const laterWindow = '--window 20:00-22:00'
+/** The same hours in UTC, as a weekly window. */
+const laterInZone = '--window Mon-Sun,05:00-07:00,Asia/Tokyo'
 
 /** The nodes that do not run the release of this kind. */
 async function lacking({ nodes, beliefs }: Owner, kind: 'image' | 'config'): Promise<readonly string[]> {
@@ -89,7 +91,7 @@ export const settings = {
     await needRollout(owner)
     const window = owner.choose('window', ['kept', 'always', 'later'])
     await owner.attempt({
-      line: `rollout resume ${{ kept: '', always: '--window always', later: laterWindow }[window]} ${owner.signed}`,
+      line: `rollout resume ${{ kept: '', always: '--window always', later: laterInZone }[window]} ${owner.signed}`,
       change: {
         isPaused: false,
         ...(window !== 'kept' && { hasWindow: window === 'later' }),

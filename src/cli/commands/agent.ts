@@ -11,7 +11,7 @@ export const configFlags: Readonly<Record<'config' | 'root', Flag>> = {
     multiple: true,
     summary: 'a cloud-config file (default: /etc/muster/*.yaml)',
   },
-  root: { type: 'string', value: 'DIR', summary: 'prefix for all paths of the machine' },
+  root: { type: 'string', mayBeEmpty: true, value: 'DIR', summary: 'prefix for all paths of the machine' },
 }
 
 /** Work that a stopped agent has left behind gets this long. The next start repeats it. */

@@ -72,7 +72,13 @@ export const configInitCommand: Command = {
 and a voucher, so it is readable only by you. Existing files are never overwritten.`,
   positionals: [{ name: 'FILE', optional: true }],
   flags: {
-    name: { type: 'string', value: 'NAME', default: 'site', summary: 'display name of the site' },
+    name: {
+      type: 'string',
+      mayBeEmpty: true,
+      value: 'NAME',
+      default: 'site',
+      summary: 'display name of the site',
+    },
     ...newSiteFlags,
     key: {
       aliases: ['operator-key'],

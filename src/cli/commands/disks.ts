@@ -420,7 +420,9 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   const { requireMounted } = await import('../../os/install/mounted.ts')
   // Check before the machine leaves: without the mount the data cannot be deleted, and the machine must stay a member.
   if (level === 'data' || level === 'factory') await requireMounted(root, systemPaths.persistent)
-  await checkReset({ root, level, force })
+  const validate =
+    level === 'reinstall' ? (await import('../../client/validate-config.ts')).validateConfig : undefined
+  await checkReset({ root, level, force, validate })
   const { resetScope } = await import('../../os/install/reset-data-disks.ts')
   const { lines, dataDisks } = await resetScope(root, level)
   terminal.stderr.write(`${lines.join('\n')}\n`)
@@ -448,7 +450,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
       terminal.stderr.write(
         "wrote the current token into this machine's configuration, so that it can join again\n",
       )
-    await runReset({ root, level, left, force, dataDisks })
+    await runReset({ root, level, left, force, validate, dataDisks })
     isScheduled = true
   } finally {
     // Without a reset, the machine stays in the cluster.

@@ -27,7 +27,12 @@ const windowFlags: Readonly<Record<string, Flag>> = {
     multiple: true,
     summary: 'boot only machines with these MAC addresses',
   },
-  interface: { type: 'string', value: 'NAME', summary: 'the network interface, if there are several' },
+  interface: {
+    type: 'string',
+    mayBeEmpty: true,
+    value: 'NAME',
+    summary: 'the network interface, if there are several',
+  },
 }
 
 export const netbootCommands: readonly Command[] = [
@@ -102,7 +107,10 @@ valid until an hour after the window. An installed machine is never installed ag
     examples: ['muster machine serve-netboot'],
     run: async (invocation) => {
       const { runBootProcess } = await import('../../os/netboot/server-process.ts')
-      await runBootProcess(rootOf(invocation), invocation.signal)
+      const { validateConfig } = await import('../../client/validate-config.ts')
+      await runBootProcess(rootOf(invocation), invocation.signal, (sources) =>
+        validateConfig(sources, 'either'),
+      )
     },
   },
   {

@@ -21,7 +21,13 @@ export const tokenCommands: readonly Command[] = [
     description: `Machines join with the token: put it into the cloud-config of all of them. The operator key signs changes to the
 cluster: keep it off the nodes. The token goes to stdout, and the key to a file.`,
     flags: {
-      name: { type: 'string', value: 'NAME', default: 'muster', summary: 'a name for the site' },
+      name: {
+        type: 'string',
+        mayBeEmpty: true,
+        value: 'NAME',
+        default: 'muster',
+        summary: 'a name for the site',
+      },
       key: {
         aliases: ['operator-key'],
         type: 'string',

@@ -24,6 +24,8 @@ export function parseWindow(
 ): MaintenanceWindow | null {
   if (text === 'always') return null
   const words = text.replaceAll(/\s*(?:[-–]|\.\.)\s*/g, '-').match(/;|[^\s,;]+/g) ?? []
+  // `Mon-Fri; 22:00-04:00` must not open the whole of these days.
+  if (/[a-z] ; \d/i.test(words.join(' '))) throw invalid(text)
   const last = words.at(-1) ?? ''
   const named = words.length > 1 && /^[a-z]/i.test(last) && daysOf(last) === undefined ? last : undefined
   const periods = periodsOf(named === undefined ? words : words.slice(0, -1), text)

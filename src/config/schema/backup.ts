@@ -49,7 +49,7 @@ export const backupSchema: z.ZodType<BackupBlock | undefined> = z
         ),
         secret_access_key: text('Secret of the access key.'),
         path_style: flag(
-          'Whether uploads name the bucket in the path, not in the host. By default they do, unless the endpoint is that of the bucket.',
+          'Whether uploads name the bucket in the path, not in the host. Set it to `false` if the endpoint is that of the bucket.',
         ),
         proxy: z
           .union([z.boolean(), z.string().regex(/^https?:\/\/\S+$/, { error: proxyError })], {

@@ -1063,7 +1063,8 @@ export const conditionCatalogue = {
       {
         status: 'false',
         reasons: ['DataDiskUnavailable'],
-        cause: 'A disk of `install.data_disks` is missing, cannot be selected, or cannot be mounted.',
+        cause:
+          'A disk of `install.data_disks` or `/etc/fstab` is missing, cannot be selected, or cannot be mounted.',
         action: 'Run `muster machine disks`. k3s starts when the disk is mounted.',
       },
       {

@@ -35,7 +35,7 @@ import { readMount } from './mounted.ts'
 import { openImage } from './open-image.ts'
 import { cannotEncrypt, encryptionOwner } from './prepare-encryption.ts'
 import { renewRecovery } from './renew-recovery.ts'
-import { requireMedia } from './require-media.ts'
+import { requireMedia, type Validate } from './require-media.ts'
 import { hasEtcdData, requestReset } from './reset.ts'
 import type { OnProgress } from './steps.ts'
 import type { UpgradeResult } from './upgrade-image.ts'
@@ -350,6 +350,8 @@ export interface ResetRequest {
   readonly level: ResetLevel
   /** Whether the machine has left the cluster. */
   readonly left: boolean
+  /** Judges the configuration on the install media. */
+  readonly validate?: Validate | undefined
   /** From `resetScope`. */
   readonly dataDisks?: readonly string[]
   readonly force: boolean
@@ -360,7 +362,7 @@ export interface ResetRequest {
  * ERR_RESET_NO_MEDIUM or ERR_RESET_CARD if no install media would install the machine again.
  */
 export async function checkReset(
-  { root, level, force }: Omit<ResetRequest, 'left'>,
+  { root, level, force, validate }: Omit<ResetRequest, 'left'>,
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
   const running = await readRunningSystem(root)
@@ -371,7 +373,7 @@ export async function checkReset(
   }
   if (level !== 'reinstall' || force) return
   if (await exists(join(root, systemPaths.esp, card.bootScript))) throw new MusterError('ERR_RESET_CARD')
-  await requireMedia(installer)
+  await requireMedia(installer, validate)
 }
 
 /**
@@ -379,12 +381,12 @@ export async function checkReset(
  * data that the cluster may still need.
  */
 export async function runReset(
-  { root, level, left, force, dataDisks = [] }: ResetRequest,
+  { root, level, left, force, validate, dataDisks = [] }: ResetRequest,
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
   if (level !== 'soft' && !left && !force && (await hasEtcdData(root)))
     throw new MusterError('ERR_RESET_MEMBER', { level })
-  await checkReset({ root, level, force }, installer)
+  await checkReset({ root, level, force, validate }, installer)
   await requestReset(installer, root, { level, left, ...(dataDisks.length > 0 && { dataDisks }) })
   // The next boot performs the reset, so it must not wait in the boot menu.
   await clearLoaderOverrides(installer, root, { once: true })

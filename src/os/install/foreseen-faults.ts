@@ -42,6 +42,8 @@ function sourceFault(source: string): string | undefined {
 }
 
 function deviceFault(path: string): string | undefined {
+  if (/^\/dev\/.*(\$|\{\{)/.test(path)) return 'contains a variable that was not replaced'
+  if (/^\/dev\/.*\s/.test(path)) return 'contains a blank or a line break'
   if (/^\/dev\/(.*[/-])?$/.test(path)) return 'is incomplete: the name of the disk is missing'
   if (/^\/dev\/((x?v|[sh])d[a-z]+\d+|(nvme\d+n|mmcblk)\d+p\d+|disk\/by-part.*|disk\/.*-part\d+)$/.test(path))
     return 'names a partition, but a whole disk is needed'

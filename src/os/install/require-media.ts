@@ -1,11 +1,13 @@
 import type { InstallerComponents } from '../ports.ts'
-import { readConfig } from '../../config/index.ts'
+import { type ConfigReading, type ConfigSource, readConfig } from '../../config/index.ts'
 import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { manifestBytesMax, parseManifest } from '../model/manifest.ts'
 import { MusterError } from '../../errors/index.ts'
-import { foreseenFaults } from './foreseen-faults.ts'
 import { readInstallOptions } from './install-options.ts'
 import { architectureOfMachine } from './machine-facts.ts'
+
+/** The checks of `muster config validate`, which belong to a higher layer. */
+export type Validate = (sources: readonly ConfigSource[]) => ConfigReading
 
 /**
  * Checks that attached install media would install this machine unattended. It needs an image for this architecture and
@@ -13,11 +15,12 @@ import { architectureOfMachine } from './machine-facts.ts'
  */
 export async function requireMedia(
   installer: Pick<InstallerComponents, 'readDisks' | 'readMedium'>,
+  validate: Validate = (sources) => readConfig(sources, 'machine', [], 'new'),
 ): Promise<void> {
   const faults: string[] = []
   for (const { path, signatures } of await installer.readDisks()) {
     if (!signatures.includes('iso9660')) continue
-    const fault = faultOf((name, bytesMax) => installer.readMedium(path, name, bytesMax))
+    const fault = faultOf((name, bytesMax) => installer.readMedium(path, name, bytesMax), validate)
     if (fault === undefined) return
     faults.push(`${path} ${fault}`)
   }
@@ -27,7 +30,10 @@ export async function requireMedia(
 }
 
 /** Why install media would not install this machine; undefined if it would. The installer checks the signature. */
-function faultOf(read: (name: string, bytesMax: number) => Uint8Array | undefined): string | undefined {
+function faultOf(
+  read: (name: string, bytesMax: number) => Uint8Array | undefined,
+  validate: Validate,
+): string | undefined {
   const manifestBytes = read(imageFiles.manifest, manifestBytesMax)
   if (manifestBytes === undefined) return 'has no muster image'
   const parsed = parseManifest(manifestBytes)
@@ -37,13 +43,11 @@ function faultOf(read: (name: string, bytesMax: number) => Uint8Array | undefine
   // Padded with line feeds to its fixed size.
   const text = new TextDecoder().decode(read(imageFiles.config, mediaConfigBytes)).trimEnd()
   if (text === '') return 'has no configuration'
-  const { config } = readConfig(
-    [{ path: imageFiles.config, text: `${text}\n` }],
-    'machine',
-    [foreseenFaults],
-    'new',
-  )
-  if (config === undefined) return 'has a configuration with errors'
+  const { config, diagnostics } = validate([{ path: imageFiles.config, text: `${text}\n` }])
+  if (config === undefined) {
+    const errors = diagnostics.filter(({ severity }) => severity === 'error')
+    return `has a configuration with errors: ${errors.map(({ path, message }) => `${path} ${message}`).join(', ')}`
+  }
   const { options, faults } = readInstallOptions(config.machine.install)
   if (faults.length > 0) {
     const named = faults.map(({ path, message }) => `${path} ${message}`).join(', ')

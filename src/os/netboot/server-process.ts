@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import type { NetbootMachine, NetbootTerms, NetbootWindow } from '../../api/netboot-resources.ts'
 import { type ErrorCode, MusterError, usage } from '../../errors/index.ts'
 import { thisProgram } from '../../system/this-program.ts'
+import type { Validate } from '../install/require-media.ts'
 
 // A node's boot server is a child of the agent, so that downloads do not delay the overlay. It ends with the agent.
 
@@ -66,7 +67,7 @@ export function startBootProcess(
 }
 
 /** The child's part. */
-export async function runBootProcess(root: string, signal: AbortSignal): Promise<void> {
+export async function runBootProcess(root: string, signal: AbortSignal, validate: Validate): Promise<void> {
   if (process.send === undefined) throw usage('only the agent runs this: use `muster netboot open`')
   const send = (message: FromServer): Promise<unknown> =>
     new Promise((resolve) => void process.send?.(message, resolve))
@@ -74,6 +75,13 @@ export async function runBootProcess(root: string, signal: AbortSignal): Promise
   process.once('disconnect', () => orphaned.abort())
   const [job] = (await once(process, 'message')) as [BootJob]
   try {
+    const { diagnostics } = validate([{ path: 'site.yaml', text: job.config }])
+    const fault = diagnostics.find(({ severity }) => severity === 'error')
+    if (fault !== undefined)
+      throw new MusterError('ERR_NETBOOT', {
+        detail: `the installer would refuse the site file: ${fault.path} ${fault.message}`,
+        remedy: 'Correct it with `muster config apply`.',
+      })
     const lan = (await import('./lan.ts')).openLan(job.interface)
     const image = await (await import('./running-image.ts')).runningImage(root)
     const { version, architecture } = image.manifest

@@ -28,6 +28,7 @@ import {
   withTrial,
 } from '../../../src/os/model/records.ts'
 import { MusterError } from '../../../src/errors/index.ts'
+import { validateConfig } from '../../../src/client/validate-config.ts'
 import { checkReset, isMember, runReset } from '../../../src/os/install/commands.ts'
 import { architectureOfMachine, openInstalled } from '../../../src/os/install/machine-facts.ts'
 import { cancelReset, performReset, requestReset } from '../../../src/os/install/reset.ts'
@@ -404,6 +405,11 @@ describe('a running machine', () => {
       ['with an empty configuration', { manifest: manifestOf(own), config: '\n\n\n' }, 'no configuration'],
       ['with a broken configuration', { manifest: manifestOf(own), config: 'install: 3\n' }, 'with errors'],
       [
+        'that the installer refuses',
+        { manifest: manifestOf(own), config: `${auto}\ntimezone: Mars` },
+        'unknown time zone',
+      ],
+      [
         'that installs nothing by itself',
         { manifest: manifestOf(own), config: 'hostname: here\n' },
         'install.auto: true',
@@ -419,7 +425,13 @@ describe('a running machine', () => {
         'install.no-format',
       ],
     ])('reinstall is refused with a disc %s, and nothing is asked for', async (_, files, why) => {
-      const request = { root, level: 'reinstall', left: true, force: false } as const
+      const request = {
+        root,
+        level: 'reinstall',
+        left: true,
+        force: false,
+        validate: validateConfig,
+      } as const
       for (const check of [checkReset, runReset]) {
         await expect(check(request, withDiscs([files]))).rejects.toMatchObject({
           code: 'ERR_RESET_NO_MEDIUM',
@@ -432,7 +444,13 @@ describe('a running machine', () => {
     })
 
     it('reinstall is asked for where one of the discs installs this machine', async () => {
-      const request = { root, level: 'reinstall', left: true, force: false } as const
+      const request = {
+        root,
+        level: 'reinstall',
+        left: true,
+        force: false,
+        validate: validateConfig,
+      } as const
       await expect(runReset(request, withDiscs([]))).rejects.toMatchObject({ code: 'ERR_RESET_NO_MEDIUM' })
       await runReset(request, withDiscs([{}, { manifest: manifestOf(own), config: `${auto}\n\n` }]))
       expect(existsSync(join(root, 'config/reset.json'))).toBe(true)

@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
 import { nameServerFault, nameServersIn } from '../../../core/addresses/name-servers.ts'
-import { errorIn, linesOf, type Site, warningIn } from './site.ts'
+import { errorIn, linesOf, scriptsOf, type Site, warningIn } from './site.ts'
 
 // CoreDNS forwards to the servers in the kubelet's resolv.conf. It exits if there is none, or if one is CoreDNS itself.
 
@@ -59,12 +59,15 @@ export function checkDns(site: Site, flags: readonly WrittenFlag[]): readonly Ru
         : `${file} names ${loop}, so CoreDNS would ask itself, detect the loop and exit`
     const suggestion = "Remove this setting: pods then get the machine's upstream name servers."
     // What replaces CoreDNS may not read the file.
+    const mayWork =
+      site.config.spec.k3s.disable.includes('coredns') ||
+      (file.startsWith('/etc/') && scriptsOf(site).includes(file))
     return [
       {
         ...place,
         message,
         suggestion,
-        ...(site.config.spec.k3s.disable.includes('coredns') && { severity: 'warning' }),
+        ...(mayWork && { severity: 'warning' }),
       },
     ]
   })

@@ -5,7 +5,7 @@ import { contains, parsePrefix } from '../../../core/addresses/prefix.ts'
 import { defaultNetwork, defaultNetworkName, legacyDefaultName } from '../network-files.ts'
 import { setsNameServer } from './dns.ts'
 import { checkNetworkdFile } from './networkd-files.ts'
-import { errorIn, type Site, type SiteFile, warningIn } from './site.ts'
+import { errorIn, scriptsOf, type Site, type SiteFile, warningIn } from './site.ts'
 import { type Assignment, readIni } from './systemd-files.ts'
 
 // What networkd's files do together. A link gets only the first file that matches it, so a site's file replaces all of
@@ -45,6 +45,7 @@ export function checkNetworkdLinks(site: Site): readonly RuleViolation[] {
   )
   const hasOtherWay =
     site.config.machine.wifi !== undefined || cards.some((unit) => missingAddress(unit, units) === undefined)
+  const isScripted = /systemd\/network\b|\b(ip a\w* add|dhclient|udhcpc|pppd)\b/.test(scriptsOf(site))
   const isComplete = cards.some((unit) => takesAllCards(unit))
   return written.flatMap((unit): readonly RuleViolation[] => {
     const hider = hiderOf(unit)
@@ -63,7 +64,8 @@ export function checkNetworkdLinks(site: Site): readonly RuleViolation[] {
     if (missing === undefined) return staticFaults(unit, site, networks, isComplete)
     const isCutOff = takesAllCards(unit) && !hasOtherWay
     if (!isCutOff && isMeantBare(unit)) return []
-    const report = isCutOff && isUnconditional(unit) && missing.mayBeInImage !== true ? errorIn : warningIn
+    const report =
+      isCutOff && !isScripted && isUnconditional(unit) && missing.mayBeInImage !== true ? errorIn : warningIn
     return [
       report(unit.file, undefined, `these cards get no IPv4 address: ${missing.cause}`, missing.suggestion),
     ]
@@ -266,6 +268,27 @@ function staticFaults(
   )
   if (reserved !== undefined)
     return warn(`${reserved.text} is its network's own or broadcast address`, "Write the machine's address.")
+  const blank = unit.assignments.find(
+    ({ section, key }) => section === 'Match' && valuesOf(unit, key, 'Match').length === 0,
+  )
+  if (blank !== undefined && !isDefault(unit.name))
+    return warn(
+      `\`${blank.key}\` has no value, so networkd ignores this condition`,
+      'Set it, or remove the line.',
+    )
+  const { clusterCidr, serviceCidr } = site.config.spec.k3s
+  for (const text of `${clusterCidr},${serviceCidr}`.split(',')) {
+    const network = parsePrefix(text)
+    const inside = network && addresses.find(({ value }) => contains(network, { family: 4, value }))
+    if (inside !== undefined)
+      return warn(
+        `${inside.text} is inside ${text}, which pods or Services use`,
+        'Set other networks in `muster.k3s.cluster_cidr` and `service_cidr`.',
+      )
+  }
+  const declinesDns = /^(0|no|false|off)$/i.test(valuesOf(unit, 'UseDNS', 'DHCP', 'DHCPv4').at(-1) ?? '')
+  if (declinesDns && takesAllCards(unit) && networks.length === 1 && !setsNameServer(site))
+    return warn('with `UseDNS=no`, the machine and its pods get no name server', 'Add `DNS=` to [Network].')
   if (addresses.length === 0 || usesDhcp(unit)) return []
   const hasOwnRoutes = unit.assignments.some(({ key }) =>
     /^(GatewayOnLink|Peer|Scope|DefaultRouteOnDevice)$/i.test(key),

@@ -27,6 +27,9 @@ export function mountsOf({ config, files, commands }: Site): readonly Mount[] {
     const content = [...key, 'content']
     if (path === '/etc/fstab') return fstabMounts(text, 'fstab', (line) => ({ path: content, line }))
     if (text.startsWith('#!')) return scriptMounts(text, content)
+    if (/\.(service|rules)$|^\/etc\/cron/.test(path))
+      return (text.match(/^[^#\n]*\b(mount|sshfs|s3fs)\b.*/gm) ?? []).flatMap(guessesIn)
+    if (path.startsWith('/etc/auto.')) return guessesIn(text)
     if (!path.endsWith('.mount')) return []
     const fields = ['What', 'Where', 'Type', 'Options'].map(
       (name) => new RegExp(String.raw`^\s*${name} *= *(\S+)`, 'm').exec(text)?.[1] ?? 'auto',
@@ -84,19 +87,33 @@ function fstabMounts(
 function scriptMounts(script: string, path: readonly string[]): readonly Mount[] {
   return script
     .replaceAll(/^\s*#.*/gm, '')
+    .replaceAll('\\\n', ' ')
     .split(/\n|&&|;/)
     .flatMap((command): readonly Mount[] => {
       const [, program, flags = '', source = '', target = ''] =
         /^\s*(mount|ln)((?: +(?:-[to] +[\w,=./:-]+|--r?bind|-[sfnTB]+))*) +([\w/][\w/.:=-]*) +((?:\/[\w.-]+)+)\/?\s*$/.exec(
           command,
         ) ?? []
-      if (program === 'ln' && source.startsWith('/')) return [{ target, source, by: 'link', place: { path } }]
+      if (program === 'ln' && source.startsWith('/')) {
+        const link = command.trimEnd().endsWith('/') ? posix.join(target, posix.basename(source)) : target
+        // Such a file is written again at each boot.
+        return /\.(crt|key|pem|ya?ml)$/.test(link)
+          ? []
+          : [{ target: link, source, by: 'link', place: { path } }]
+      }
       if (program === 'mount' && !flags.includes('remount')) {
         const [type, options] = [/-t +(\S+)/, /-o +(\S+)/].map((flag) => flag.exec(flags)?.[1] ?? 'auto')
         return fstabMounts([source, target, type, options].join(' '), 'command', () => ({ path }))
       }
       if (!/\b(mount|fstab|ln|zfs|zpool|sshfs|s3fs)\b/.test(command) || /\b(tmpfs|ramfs)\b/.test(command))
         return []
-      return (command.match(/(?<![\w/])(\/[\w.-]+)+/g) ?? []).map((each) => ({ target: each, by: 'guess' }))
+      // A pool mounts itself under its name.
+      if (/\bzpool\b/.test(command)) return guessesIn(command.replaceAll(/ (?=\w)/g, ' /'))
+      // The mount point may be in a variable or a here-document.
+      return guessesIn(/\$|<</.test(command) ? script : command)
     })
+}
+
+function guessesIn(text: string): readonly Mount[] {
+  return (text.match(/(?<![\w/])(\/[\w.-]+)+/g) ?? []).map((target) => ({ target, by: 'guess' }))
 }

@@ -155,3 +155,9 @@ export function linesOf({
   }
   return lines
 }
+
+/** The commands and scripts of a configuration. What they do to a file that they name is unknown. */
+export function scriptsOf({ commands, files }: Site): string {
+  const scripts = files.filter(({ path, text = '' }) => text.startsWith('#!') || path.endsWith('.service'))
+  return [...commands, ...scripts].map(({ text }) => text).join('\n')
+}

@@ -137,13 +137,18 @@ function hiddenFaults(file: SiteFile, { files }: Site): readonly RuleViolation[]
 }
 
 function checkFstab(file: SiteFile): readonly RuleViolation[] {
-  return parseFstab(file.text ?? '').flatMap(({ line, target, type, backing, fields }) => {
+  return parseFstab(file.text ?? '').flatMap(({ line, target, type, backing, fields }, _, all) => {
     const form = 'Write `DEVICE MOUNT-POINT TYPE OPTIONS 0 2`, without spaces between the options.'
     if (type !== 'swap' && !target.startsWith('/') && target !== 'none')
       return [errorIn(file, line, 'not a valid fstab line: nothing would be mounted', form)]
     if (fields.slice(4, 6).some((field) => !/^\d+$/.test(field)))
       return [warningIn(file, line, 'the options end at the first space, and systemd ignores the rest', form)]
     if (backing === 'none' || target === '/') return []
+    if (/^(PART)?(LABEL|UUID)=("")?$|^[^:]*[=/]"?\$[{A-Z]|^\$/.test(fields[0] ?? ''))
+      return [warningIn(file, line, `\`${fields[0]}\` names no disk, so nothing is mounted at ${target}`)]
+    const first = all.find((each) => each.target === target)?.line
+    if (first !== line)
+      return [warningIn(file, line, `line ${first} already mounts ${target}: systemd ignores this one`)]
     if (ownPaths.includes(target) && target !== '/var/lib/muster')
       return [warningIn(file, line, `the initrd has already mounted ${target}: this line has no effect`)]
     const helper = { nfs: 'nfs-common', nfs4: 'nfs-common', cifs: 'cifs-utils' }[type]
