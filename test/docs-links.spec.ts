@@ -35,7 +35,7 @@ function isBroken(page: string, link: string): boolean {
 }
 
 it.each([
-  ['docs/getting-started/install.md#3-build-the-iso', false],
+  ['docs/getting-started/install.md#2-make-the-iso', false],
   ['#documentation', false],
   ['docs/no-such-page.md', true],
   ['docs/getting-started/install.md#no-such-heading', true],
