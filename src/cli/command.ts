@@ -56,6 +56,8 @@ export interface Command {
   readonly subject?: 'agent' | 'machine'
   /** With this flag, a command about the machine is about the agent: it applies to every node. */
   readonly agentFlag?: string
+  /** It is about one particular node, so in a site folder neither any server nor this computer will do. */
+  readonly isPerNode?: true
   /** It may remove an operator key, which a site folder must follow. */
   readonly removesKeys?: true
   /** `--host` may be repeated. */

@@ -65,22 +65,14 @@ export async function confirmSigning(
   }
 }
 
-/** The passphrase of a key: from `--passphrase-file`, or from the terminal. Throws ERR_PASSPHRASE. */
+/** The passphrase of a key: from `--passphrase-file`, $MUSTER_PASSPHRASE_FILE or the terminal. Throws ERR_PASSPHRASE. */
 export async function passphraseOf(invocation: Invocation, path: string): Promise<string> {
-  const { flags } = invocation
+  const { flags, terminal } = invocation
   const isBackupKey = path === flags.text('backup-key')
-  const file = flags.text(isBackupKey ? 'backup-passphrase-file' : 'passphrase-file')
-  const passphrase =
-    file === undefined ? await prompt(invocation, path, `Passphrase for ${path}: `) : firstLine(file)
-  if (!isBackupKey) passphrases.set(invocation, passphrase)
-  return passphrase
-}
-
-const passphrases = new WeakMap<Invocation, string>()
-
-/** The passphrase that this command has already read, if there is one: a pipe can be read only once. */
-export async function lastPassphraseOf(invocation: Invocation, path: string): Promise<string> {
-  return passphrases.get(invocation) ?? passphraseOf(invocation, path)
+  const file = isBackupKey
+    ? flags.text('backup-passphrase-file')
+    : (flags.text('passphrase-file') ?? (terminal.environment['MUSTER_PASSPHRASE_FILE'] || undefined))
+  return file === undefined ? prompt(invocation, path, `Passphrase for ${path}: `) : firstLine(file)
 }
 
 /**

@@ -1,4 +1,4 @@
-import { readDestination } from '../client/ssh/destination.ts'
+import { type Destination, readDestination } from '../client/ssh/destination.ts'
 import { musterCommand } from '../client/ssh/scripts.ts'
 import { Ssh } from '../client/ssh/ssh.ts'
 import type { ExitCode } from '../errors/index.ts'
@@ -13,17 +13,17 @@ const fileFlags = ['key', 'config'] as const
  * @param argv the command line without `--host`
  */
 export async function runRemote(
-  host: string,
+  host: string | Destination,
   invocation: Invocation,
   argv: readonly string[],
 ): Promise<ExitCode> {
-  const destination = readDestination(host)
+  const destination = typeof host === 'string' ? readDestination(host) : host
   const { command, flags, terminal, signal } = invocation
   const flag = fileFlags.find((each) => flags.isSet(each))
   if (flag !== undefined) {
     const name = `muster ${command.path.join(' ')}`
     throw usage(
-      `\`${name}\` runs on ${host}, and --${flag} names a file of this computer, which is never uploaded`,
+      `\`${name}\` runs on ${destination.name}, and --${flag} names a file of this computer, which is never uploaded`,
     )
   }
   const hasTerminal = [terminal.stdin, terminal.stdout, terminal.stderr].every(({ isTTY }) => isTTY === true)

@@ -4,6 +4,7 @@ import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
 import { type Command, type Invocation, subjectOf, type Terminal } from './command.ts'
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
+import { isForSite, nodeNameOf } from './site-access.ts'
 import { inSite, runInSite, siteOf } from './site-defaults.ts'
 import { folded } from '../terminal/table.ts'
 import { describeErrno } from '../errors/errno.ts'
@@ -48,20 +49,45 @@ export async function runCommandLine(
     if (hosts.length > 1 && !found.command.takesHosts) throw usage('--host is given twice')
     if (hosts.length > 1) return await runCommand({ ...invocation, hosts })
     const host = hostOf(found.command, given, hosts[0], terminal)
-    if (host === undefined) return await runCommand(invocation)
-    if (subjectOf(found.command, flags) === 'agent') return await runCommand({ ...invocation, host })
-    const { runRemote } = await import('./remote.ts')
     const { path, aliases } = found.command
-    return await runRemote(host, invocation, [...(aliases?.[0] ?? path), ...found.rest])
+    return await dispatch({ ...invocation, ...(host !== undefined && { host }) }, [
+      ...(aliases?.[0] ?? path),
+      ...found.rest,
+    ])
   } catch (error) {
     return report(error, terminal, commandName)
   }
 }
 
-async function runCommand(invocation: Invocation): Promise<ExitCode> {
-  const { command, host, signal, site } = invocation
+/** Runs a command here or, as `argv`, on the machine that it is about. */
+async function dispatch(invocation: Invocation, argv: readonly string[]): Promise<ExitCode> {
+  const { command, flags, host } = invocation
+  const site = isForSite(invocation) ? invocation.site : undefined
+  const subject = subjectOf(command, flags)
+  if (site !== undefined && host === undefined && command.isPerNode && subject === command.subject) {
+    const { askForNode } = await import('./site-node.ts')
+    return connected(invocation, async () =>
+      dispatch({ ...invocation, host: await askForNode(invocation, site) }, argv),
+    )
+  }
+  if (host === undefined || subject === 'agent') return runCommand(invocation)
+  if (site === undefined) return (await import('./remote.ts')).runRemote(host, invocation, argv)
+  const { runOnNode } = await import('./site-node.ts')
+  return connected(invocation, () => runOnNode(invocation, site, nodeNameOf(host), argv))
+}
+
+function runCommand(invocation: Invocation): Promise<ExitCode> {
+  const { command, site } = invocation
+  return connected(invocation, () =>
+    site === undefined ? command.run(invocation) : runInSite(invocation, site),
+  )
+}
+
+/** Does some work, and closes the connections that it has opened. */
+async function connected(invocation: Invocation, work: () => Promise<ExitCode | void>): Promise<ExitCode> {
+  const { host, signal } = invocation
   try {
-    return (await (site === undefined ? command.run(invocation) : runInSite(invocation, site))) ?? 0
+    return (await work()) ?? 0
   } catch (error) {
     // The client rejects with the signal's reason. ^C also kills ssh, whose failure would only confuse.
     if (signal.aborted && (error === signal.reason || host !== undefined)) return 1
@@ -79,12 +105,12 @@ const destructive: readonly string[] = ['machine reset', 'node leave']
  * that is about this computer or its files.
  */
 function hostOf(
-  { path, subject }: Command,
+  { path, subject, isPerNode }: Command,
   words: readonly string[],
   named: string | undefined,
   { environment }: Terminal,
 ): string | undefined {
-  const isLocal = subject === undefined || (subject === 'machine' && words.length > 0)
+  const isLocal = subject === undefined || (subject === 'machine' && words.length > 0 && !isPerNode)
   if (named === undefined && environment['MUSTER_HOST'] === '' && destructive.includes(path.join(' ')))
     throw usage('MUSTER_HOST is empty: name a machine, or unset it to mean this one')
   if (!isLocal) return named ?? (environment['MUSTER_HOST'] || undefined)

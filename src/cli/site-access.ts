@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import type { SiteSocket } from '../client/connect/site-socket.ts'
 import type { SiteFolder } from '../client/folder/site-folder.ts'
 import { nodeDomain } from '../core/model/node-names.ts'
@@ -5,18 +6,25 @@ import { type Invocation, subjectOf } from './command.ts'
 import { passphraseOf } from './operator-key.ts'
 
 const sockets = new WeakMap<Invocation, Promise<SiteSocket>>()
-const passphrases = new WeakMap<Invocation, Map<string, string>>()
+const passphrases = new WeakMap<Invocation['flags'], Map<string, string>>()
 
 /** The way to the site of this folder, for a command that names no other agent. `--host` may name one of its nodes. */
 export async function siteSocketOf(invocation: Invocation): Promise<SiteSocket | undefined> {
-  const { site, host, hosts, command, flags, terminal } = invocation
-  if (site === undefined || hosts !== undefined || subjectOf(command, flags) !== 'agent') return undefined
-  if (flags.isSet('socket') || flags.isSet('root')) return undefined
+  const { site, host, command, flags } = invocation
+  if (site === undefined || subjectOf(command, flags) !== 'agent' || !isForSite(invocation)) return undefined
+  return openSiteSocket(invocation, site, host && nodeNameOf(host))
+}
+
+/** Whether the flags and the environment name nothing but a node of the folder's site. */
+export function isForSite({ site, host, hosts, flags, terminal }: Invocation): boolean {
+  if (site === undefined || hosts !== undefined || flags.isSet('socket') || flags.isSet('root')) return false
   const { MUSTER_SOCKET: socket, MUSTER_ROOT: root } = terminal.environment
-  if (host === undefined) return socket || root ? undefined : openSiteSocket(invocation, site)
-  const name = host.replace(`.${nodeDomain}`, '')
-  const isNode = name === host ? site.nodes().some((node) => node.name === name) : !host.includes('@')
-  return isNode ? openSiteSocket(invocation, site, name) : undefined
+  if (host === undefined) return !socket && !root
+  return nodeNameOf(host) === host ? site.nodes().some(({ name }) => name === host) : !host.includes('@')
+}
+
+export function nodeNameOf(host: string): string {
+  return host.replace(`.${nodeDomain}`, '')
 }
 
 /** One for each command. It connects when it is first used. */
@@ -36,9 +44,9 @@ export async function closeSiteSocket(invocation: Invocation): Promise<void> {
 
 /** The key both opens the session and signs, and its passphrase is asked for once. */
 export async function sharedPassphraseOf(invocation: Invocation, path: string): Promise<string> {
-  const known = passphrases.get(invocation) ?? new Map<string, string>()
-  const passphrase = known.get(path) ?? (await passphraseOf(invocation, path))
-  passphrases.set(invocation, known.set(path, passphrase))
+  const known = passphrases.get(invocation.flags) ?? new Map<string, string>()
+  const passphrase = known.get(resolve(path)) ?? (await passphraseOf(invocation, path))
+  passphrases.set(invocation.flags, known.set(resolve(path), passphrase))
   return passphrase
 }
 

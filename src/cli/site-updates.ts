@@ -6,7 +6,7 @@ import { updateFolder } from '../client/folder/update.ts'
 import { messageOf, MusterError } from '../errors/index.ts'
 import { clientOf, optionsOf } from './agent-access.ts'
 import type { Invocation, Terminal } from './command.ts'
-import { lastPassphraseOf } from './operator-key.ts'
+import { sharedPassphraseOf } from './site-access.ts'
 
 const updateWithinMs = 10_000
 
@@ -32,7 +32,7 @@ export async function updateSite(invocation: Invocation, site: SiteFolder): Prom
     const client = await clientOf(invocation)
     const options = { signal: AbortSignal.any([invocation.signal, AbortSignal.timeout(updateWithinMs)]) }
     const report = { access: await client.access(options), token: await client.token(options) }
-    await updateFolder(site, report, { print, passphrase: (path) => lastPassphraseOf(invocation, path) })
+    await updateFolder(site, report, { print, passphrase: (path) => sharedPassphraseOf(invocation, path) })
   } catch (error) {
     if (!(await readPending(site)).isOpen) return
     const reason = invocation.signal.aborted ? '' : ` ${messageOf(error)}`

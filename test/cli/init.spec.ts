@@ -67,6 +67,14 @@ it.each(['config validate', 'config show', 'key show', 'token inspect', 'relay k
   },
 )
 
+it.each(['node leave', 'identity keep', 'machine slots'])('`%s` does not pick a machine', async (line) => {
+  await init()
+  expect(await inFolder(...line.split(' '))).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('is about one node'),
+  })
+})
+
 it('overwrites no folder and no key', async () => {
   await init()
   const path = site.path('operatorKey')

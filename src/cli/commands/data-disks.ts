@@ -16,6 +16,7 @@ const optionalTries = 4
 export const dataDiskCommands: readonly Command[] = [
   {
     path: ['machine', 'disks'],
+    isPerNode: true,
     subject: 'machine',
     summary: "List this machine's disks, with the properties that a selector can match",
     flags: { ...outputFlag, ...rootFlag },
@@ -24,6 +25,7 @@ export const dataDiskCommands: readonly Command[] = [
   },
   {
     path: ['machine', 'forget-disk'],
+    isPerNode: true,
     subject: 'machine',
     summary: 'Give up a lost data disk, so that an empty one can replace it',
     description: `The machine then selects a disk for NAME again, formats it if it is empty, and starts k3s. The old disk is not

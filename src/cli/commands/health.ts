@@ -9,6 +9,7 @@ import { formatOf, printResource } from '../render.ts'
 
 export const healthCommand: Command = {
   path: ['health'],
+  isPerNode: true,
   subject: 'machine',
   summary: 'Check whether this boot is as healthy as the machine was before the upgrade',
   description: `Checks three tiers: the machine, the network and k3s. The exit code is 0 if all are healthy, and 3 if one is not yet.

@@ -53,6 +53,7 @@ To upgrade a machine yourself, use \`muster upgrade\`.`,
   },
   {
     path: ['machine', 'status'],
+    isPerNode: true,
     subject: 'machine',
     summary: "Show this machine's image, boot mode, encryption and configuration errors",
     flags: { ...outputFlag, ...rootFlag },
@@ -61,6 +62,7 @@ To upgrade a machine yourself, use \`muster upgrade\`.`,
   },
   {
     path: ['machine', 'seal'],
+    isPerNode: true,
     subject: 'machine',
     summary: "Seal the key of this machine's encrypted disk to the TPM again",
     description: `Run it after you have updated the firmware's db or dbx from this system, before the reboot: the next boot then needs

@@ -11,6 +11,7 @@ import { leaveOptionsOf } from './leaving.ts'
 export const nodeCommands: readonly Command[] = [
   {
     path: ['node', 'leave'],
+    isPerNode: true,
     aliases: [['leave']],
     subject: 'agent',
     summary: 'Drain this node and remove it from the cluster permanently',
@@ -49,6 +50,7 @@ operator key. The exit code is 3 if the voters have no quorum, and so cannot app
   },
   {
     path: ['identity', 'keep'],
+    isPerNode: true,
     subject: 'agent',
     summary: "Confirm that this machine is the rightful owner of the node's identity, and end its quarantine",
     description: `Use this only if the original machine is permanently off: two machines must never run with the same identity. Needs

@@ -75,7 +75,7 @@ export class SiteSocket implements RemoteSocket {
 
   /** The servers that this computer reaches without a relay, each with an address that it reaches. */
   async servers(): Promise<readonly { readonly name: string; readonly address: string }[]> {
-    const { client, site } = await this.#search()
+    const { client, site } = await this.search()
     const servers = site.nodes.filter(isLiveServer).map(async (node) => {
       const address = await client.directAddress({ id: node.nodeId, endpoints: node.endpoints })
       return address === undefined ? [] : [{ name: nameOf(node), address }]
@@ -138,7 +138,8 @@ export class SiteSocket implements RemoteSocket {
     return { client, site: new RemoteSite(client, { peers, remembered, pinned: undefined }) }
   }
 
-  async #search(): Promise<SiteLink> {
+  /** Retries `refresh` for a while. Throws ERR_SITE_NOT_FOUND. */
+  async search(): Promise<SiteLink> {
     const usesDht = (await this.links()).some(({ client }) => client.publicDht !== undefined)
     const giveUpAt = performance.now() + (usesDht ? dhtSearchMs : searchMs)
     for (;;) {
@@ -156,7 +157,7 @@ export class SiteSocket implements RemoteSocket {
 
   /** Consecutive commands choose the same node, which matters for what is local to one, such as a netboot window. */
   async #choose(): Promise<{ readonly site: RemoteSite; readonly node: NodeId }> {
-    const { site, client } = await this.#search()
+    const { site, client } = await this.search()
     const { node: name } = this.#init
     if (name !== undefined) {
       const node = site.find(name)?.nodeId

@@ -49,8 +49,11 @@ export async function updateFolder(site: SiteFolder, report: NodeReport, user: F
   }
   const text = formatToken(token, tokenPrimitives)
   if (text !== canonical(config.token)) {
+    // Under the signer's path, the passphrase may be known already.
+    const isCopy = pending.signer !== undefined && (await publicKeyIn(pending.signer)) === held
+    const keyPath = isCopy ? pending.signer : site.path('operatorKey')
     const isNewKey = token.operatorKey !== own.operatorKey && token.operatorKey === held
-    const voucher = isNewKey ? await signedAgain(site, config.voucher, access, user) : undefined
+    const voucher = isNewKey ? await signedAgain(keyPath, config.voucher, access, user) : undefined
     await saveSecrets(site, { token: text, voucher })
     user.print(`${layout.config} has the new token. Run \`muster iso\` before you install another machine.`)
   }
@@ -98,15 +101,14 @@ async function replaceKey(
   return print(`This folder signs with ${operatorKey}, a copy of ${signer}.`)
 }
 
-/** A voucher with the same terms, of the folder's key. */
+/** A voucher with the same terms, of this key. */
 async function signedAgain(
-  site: SiteFolder,
+  path: string,
   voucher: string,
   { networkId }: AccessResource,
   user: FolderUser,
 ): Promise<string | undefined> {
   if (voucher === '') return undefined
-  const path = site.path('operatorKey')
   const { privateKeyText } = await (await readOperatorKey(path)).open(() => user.passphrase(path))
   const terms = renewedTerms(voucher, networkId, privateKeyText, 0)
   return terms && newVoucher(terms)
