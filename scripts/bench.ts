@@ -30,6 +30,7 @@ import { measureOverlay } from './bench/overlay.ts'
 import { measureChunks } from './bench/chunks.ts'
 import { measureRecovery } from './bench/recovery.ts'
 import { measureRegistry } from './bench/registry.ts'
+import { measureRestarts } from './bench/restarts.ts'
 import { measureRollOut } from './bench/roll-out.ts'
 import { measureSimulator } from './bench/simulator.ts'
 import { measureSite } from './bench/site.ts'
@@ -40,6 +41,7 @@ const measurements = [
   ...always,
   'site',
   'overlay',
+  'restarts',
   'nat',
   'netboot',
   'chunks',
@@ -88,6 +90,7 @@ await measureClusters()
 if (isWanted('site')) figures.push(...(await measureSite(runs, bundle, idleSeconds)))
 if (isWanted('overlay'))
   figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
+if (isWanted('restarts')) figures.push(...(await measureRestarts(runs, bundle)))
 if (isWanted('nat')) figures.push(...(await measureNat(runs, bundle)))
 if (isWanted('netboot')) figures.push(...(await measureNetboot(runs, bundle)))
 if (isWanted('chunks')) figures.push(...(await measureChunks(runs)))

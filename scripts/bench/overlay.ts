@@ -44,11 +44,11 @@ const most = (value: number): NonNullable<Figure['goal']> => ({ of: 'p50', most:
 const measures: readonly Measure[] = [
   {
     ...{ what: 'one TCP stream', unit: 'Mbit/s', of: 'oneStream' },
-    goal: ({ wireguard }) => least(1.2 * wireguard.oneStream),
+    goal: ({ wireguard }) => least(1.6 * wireguard.oneStream),
   },
   {
     ...{ what: 'four TCP streams', unit: 'Mbit/s', of: 'fourStreams' },
-    goal: ({ wireguard }) => least(1.5 * wireguard.fourStreams),
+    goal: ({ wireguard }) => least(2 * wireguard.fourStreams),
   },
   {
     ...{ what: 'processor time of both ends', unit: 's/GB', of: 'secondsPerGigabyte' },
@@ -65,7 +65,7 @@ const measures: readonly Measure[] = [
   },
   {
     ...{ what: 'round trip', unit: 'ms', of: 'roundTrip' },
-    goal: ({ wireguard }) => most(1.2 * wireguard.roundTrip),
+    goal: ({ nebula }) => most(1.2 * nebula.roundTrip),
   },
   { what: 'memory above idle', unit: 'MB', of: 'memory', goal: () => most(20) },
 ]

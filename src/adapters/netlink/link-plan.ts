@@ -14,7 +14,7 @@ export interface LinkState {
   readonly device: string
   readonly up: boolean
   readonly mtu: number
-  /** Packets that may wait for the agent. */
+  /** Packets that may wait for the forwarder. */
   readonly queuePackets: number
   /** Without the kernel's own link-local ones. */
   readonly addresses: readonly LinkAddress[]
@@ -28,7 +28,7 @@ export interface LinkState {
  */
 const serviceRouteMetric = 4_000
 
-/** Room for what TCP sends while the agent is busy. With the kernel's 500, packets are lost, and sent again. */
+/** Room for what TCP sends while the forwarder is busy. With the kernel's 500, packets are lost, and sent again. */
 export const queuePackets = 2_000
 
 /** One change: what it is for, and the arguments of `ip` that make it. */

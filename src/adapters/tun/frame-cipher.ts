@@ -38,10 +38,11 @@ export function createFrameCipher(key: Uint8Array, use: 'seal' | 'open'): FrameC
 }
 
 const nonce = nativeBytes(nonceBytes)
+const nonceView = new DataView(nonce.bytes.buffer, nonce.bytes.byteOffset)
 
 function setNonce(counter: number): void {
-  nonce.bytes.writeUInt32BE(Math.floor(counter / 2 ** 32), nonceBytes - 8)
-  nonce.bytes.writeUInt32BE(counter >>> 0, nonceBytes - 4)
+  nonceView.setUint32(nonceBytes - 8, Math.floor(counter / 2 ** 32))
+  nonceView.setUint32(nonceBytes - 4, counter >>> 0)
 }
 
 /** What AES-256-GCM needs of OpenSSL. Pointers are numbers. */

@@ -30,7 +30,7 @@ const flagsOffset = 16
 /** `struct ifreq`. */
 const requestBytes = 40
 
-/** What is handed over in one turn of the event loop, so that a flood does not starve the agent. */
+/** What is handed over in one turn of the event loop, so that a flood does not starve the other direction. */
 const readsPerTurnMax = 64
 const bytesPerTurnMax = 1_024 * 1_024
 const packetBytesMax = 65_536 + offloadHeaderBytes
@@ -195,6 +195,8 @@ export class TunFile {
       }
       taken += size
       this.#events.onPacket(this.#input, headerBytes + size)
+      // A single packet must not wait for the read that finds no other.
+      if (count === 0) this.#events.onDrained()
       if (this.#poll === undefined) return
     }
     this.#events.onDrained()

@@ -18,7 +18,7 @@ import {
 export const socketBufferBytes = 4 * 1_024 * 1_024
 /** How often another free port is tried: the one that IPv6 has found may be taken for IPv4. */
 const freePortTries = 20
-/** Calls in one turn of the event loop, so that a flood does not starve the agent. Each may bring 64 KiB. */
+/** Calls in one turn of the event loop, so that a flood does not starve the other direction. Each may bring 64 KiB. */
 const callsPerTurnMax = 16
 /** What the kernel takes in one call: datagrams (linux/udp.h), and bytes with the headers of IPv4 and UDP. */
 const batchFramesMax = 64

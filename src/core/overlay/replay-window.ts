@@ -64,14 +64,15 @@ export class ReplayWindow {
     const steps = Math.min(to - from, words)
     // First, so that a process that ends here has forgotten no counter.
     this.#next[0] = counter + 1
-    for (let step = 0; step < steps; step++) this.#bitmap[(to - step) % words] = 0
+    for (let step = 0; step < steps; step++) this.#bitmap[(to - step) & (words - 1)] = 0
   }
 }
 
+/** Bit operations keep the low 32 bits of any safe integer. `%` on such a number would call the C library. */
 function wordOf(counter: number): number {
-  return Math.floor(counter / wordBits) % words
+  return (counter >>> 5) & (words - 1)
 }
 
 function bitOf(counter: number): number {
-  return 1 << (counter % wordBits)
+  return 1 << (counter & (wordBits - 1))
 }
