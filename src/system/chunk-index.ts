@@ -1,5 +1,3 @@
-import type { Hash } from '../core/model/ids.ts'
-
 // A file, such as a backup, travels in chunks of equal size. Its index lists their hashes, and is a chunk itself,
 // whose hash is the file's id.
 
@@ -9,18 +7,18 @@ export const fileChunkBytes: number = 256 * 1_024
 const hashBytes = 32
 const mark = Buffer.from('muster/backup-index/1'.padEnd(hashBytes))
 
-export function indexOf(chunks: readonly Hash[]): Buffer {
+export function indexOf(chunks: readonly string[]): Buffer {
   return Buffer.concat([mark, Buffer.from(chunks.join(''), 'hex')])
 }
 
 /** The chunks of an index; undefined if these bytes are something else. */
-export function chunksOf(index: Uint8Array): readonly Hash[] | undefined {
+export function chunksOf(index: Uint8Array): readonly string[] | undefined {
   if (!mark.equals(index.subarray(0, hashBytes))) return undefined
   return Buffer.from(index.subarray(hashBytes)).toString('hex').match(/.{64}/g) ?? []
 }
 
 /** Where in the file a chunk begins; undefined if the index does not list it. */
-export function offsetOf(index: Buffer, chunk: Hash): number | undefined {
+export function offsetOf(index: Buffer, chunk: string): number | undefined {
   const at = index.indexOf(chunk, hashBytes, 'hex')
   return at === -1 || at % hashBytes !== 0 ? undefined : (at / hashBytes - 1) * fileChunkBytes
 }

@@ -1,5 +1,4 @@
 import { open } from 'node:fs/promises'
-import type { Hash } from '../core/model/ids.ts'
 import { chunksOf, fileChunkBytes, indexOf, offsetOf } from './chunk-index.ts'
 import { readPart } from './files.ts'
 import { sha256, sha256InPool } from './sha256.ts'
@@ -8,7 +7,7 @@ import { sha256, sha256InPool } from './sha256.ts'
 export async function indexFile(path: string): Promise<Buffer> {
   await using file = await open(path, 'r')
   const buffer = Buffer.allocUnsafe(fileChunkBytes)
-  const chunks: Hash[] = []
+  const chunks: string[] = []
   for (;;) {
     const { bytesRead } = await file.read(buffer)
     if (bytesRead === 0) return indexOf(chunks)
@@ -19,16 +18,16 @@ export async function indexFile(path: string): Promise<Buffer> {
 interface ServedFile {
   readonly path: string
   readonly index: Buffer
-  readonly id: Hash
+  readonly id: string
 }
 
 /** Immutable files that peers read with `ChunkFetcher.file`. */
 export class ServedFiles {
   readonly #byPath = new Map<string, ServedFile>()
-  readonly #byChunk = new Map<Hash, readonly ServedFile[]>()
+  readonly #byChunk = new Map<string, readonly ServedFile[]>()
 
   /** Returns the id under which peers fetch the file. */
-  add(path: string, index: Buffer): Hash {
+  add(path: string, index: Buffer): string {
     this.remove(path)
     const file = { path, index, id: sha256(index) }
     this.#byPath.set(path, file)
@@ -48,7 +47,7 @@ export class ServedFiles {
   }
 
   /** Undefined if no file has an undamaged copy. */
-  async readChunk(chunk: Hash): Promise<Uint8Array | undefined> {
+  async readChunk(chunk: string): Promise<Uint8Array | undefined> {
     for (const { path, index, id } of this.#byChunk.get(chunk) ?? []) {
       if (id === chunk) return index
       const bytes = await readPart(path, offsetOf(index, chunk) ?? 0, fileChunkBytes).catch(() => undefined)
@@ -58,6 +57,6 @@ export class ServedFiles {
   }
 }
 
-function namesOf({ id, index }: ServedFile): ReadonlySet<Hash> {
+function namesOf({ id, index }: ServedFile): ReadonlySet<string> {
   return new Set(chunksOf(index)).add(id)
 }
