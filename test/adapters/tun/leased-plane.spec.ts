@@ -52,7 +52,7 @@ it('forwards for three minutes without an agent, however often it or a failing a
   now.second = 179
   const forwarder = await restart()
   await forwarder.start(settings, false)
-  await forwarder.update({ relays: [] })
+  await forwarder.update(routing([], { awaited: ['a', 'b'] }))
   expect([await forwarder.expire(), now.peers]).toEqual([false, 'a,b'])
   now.second = 180
   expect([await forwarder.expire(), now.peers]).toEqual([true, ''])

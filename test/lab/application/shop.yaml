@@ -21,7 +21,7 @@ data:
   ticker: |
     #!/bin/sh
     printf '\r\n'
-    for tick in $(seq 200); do echo "$tick"; usleep 50000; done
+    while echo $((tick += 1)); do usleep 100000; done
   follow: |
     #!/bin/sh
     printf '\r\n'

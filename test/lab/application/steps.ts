@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { address4Of } from '../../../src/lab/addresses.ts'
-import { endAgent } from '../../../src/lab/hosts.ts'
+import { startInBackground } from '../../../src/lab/background.ts'
+import { enclosureOf, endAgent } from '../../../src/lab/hosts.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import type { LabFault } from '../../../src/lab/machine/lab-image.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
@@ -96,7 +97,7 @@ async function downloadOverNarrowPath(lab: Lab): Promise<void> {
   })
 }
 
-/** One TCP stream from the ledger's pod to a pod on another node begins before the kills, and ends before any agent is back. */
+/** One TCP stream from the ledger's pod to a pod on another node goes on through the kills, while no agent runs. */
 async function killDuringStream(lab: Lab): Promise<void> {
   const [name = ''] = await hostsWithoutVolumes(lab)
   const { index, root } = hostOf(lab.state, name)
@@ -110,24 +111,14 @@ async function killDuringStream(lab: Lab): Promise<void> {
       30,
       async () => ticks() > from || undefined,
     )
-  const stream = succeed(
-    lab,
-    name,
-    'curl',
-    '-sSN',
-    '--noproxy',
-    '*',
-    '-o',
-    file,
-    `http://${address4Of(index)}:8053/cgi-bin/follow`,
-  )
+  // It ends with the host's next reboot.
+  const curl = ['curl', '-sSN', '--noproxy', '*', `http://${address4Of(index)}:8053/cgi-bin/follow`]
+  await startInBackground(enclosureOf(lab.state, hostOf(lab.state, name)), curl, file)
   await flowsOn(0)
   await Promise.all(lab.hosts.map((host) => endAgent(lab.state, host, 'SIGKILL')))
-  await flowsOn(ticks())
+  await flowsOn(ticks() + 10)
   await succeed(lab, name, 'sh', '-c', 'kill -9 "$(cat "$0")"', join(root, 'run/muster/forwarder.pid'))
-  assert.ok(ticks() < 200, 'the stream ended before the last kill')
-  await stream
-  assert.equal(ticks(), 200)
+  await flowsOn(ticks() + 10)
   await Promise.all(hostsOn(lab).map((host) => lab.start(host)))
 }
 

@@ -18,8 +18,11 @@ export async function withNarrowPath(
   await onAll('ip link set eth0 gso_max_segs 1')
   const chain = `type filter hook ingress device eth0 priority 0; meta length > ${bytes} counter drop;`
   await onAll(`nft 'table netdev narrow { chain arriving { ${chain} }; }'`)
-  await work()
-  await onAll(`nft list table netdev narrow | grep -q 'packets [1-9]'
-    nft delete table netdev narrow
-    ip link set eth0 gso_max_segs 65535`)
+  try {
+    await work()
+    const tables = await Promise.all(hosts.map((host) => lab.exec(host, ['nft', 'list table netdev narrow'])))
+    assert.match(tables.map(({ stdout }) => stdout).join(), /packets [1-9]/, 'no packet was too large')
+  } finally {
+    await onAll('nft delete table netdev narrow; ip link set eth0 gso_max_segs 65535')
+  }
 }

@@ -14,6 +14,8 @@ import { Connection } from './connection.ts'
 import type { Request } from './protocol.ts'
 
 const pollMs = 2_000
+/** An agent renews the lease once it has run for so many polls, in which a ban reaches it. */
+const pollsBeforeRenewal = 5
 /** Its supervisor gets this long to restart it. */
 const reconnectMs = 400
 /** Connections that may end during a start: a forwarder was about to exit, or has another version. */
@@ -38,7 +40,7 @@ export class ForwarderClient implements DataPlane {
   #onEvent: (event: PlaneEvent) => void = () => undefined
   #connection: Connection | undefined
   /** All that this agent has said, for a forwarder that has missed some of it. */
-  #routing: Routing = {}
+  #routing: Routing = { mapped: null }
   #state: PlaneState = { peers: [], slowdowns: [] }
 
   constructor(init: ForwarderClientInit) {
@@ -89,13 +91,18 @@ export class ForwarderClient implements DataPlane {
       } catch (error) {
         connection.close()
         const mayPass = error instanceof MusterError && error.code === 'ERR_FORWARDER'
-        if (!mayPass || attempt === attemptsMax) throw error
+        if (!mayPass || attempt === attemptsMax || this.#init.ending.aborted) throw error
       }
     }
   }
 
   async #keepOpen(settings: PlaneSettings, address: PlaneAddress): Promise<void> {
-    const poll = (): void => void this.#refresh({ kind: 'poll', renews: this.#routing.intent !== undefined })
+    let polls = 0
+    const poll = (): void =>
+      void this.#refresh({
+        kind: 'poll',
+        renews: ++polls > pollsBeforeRenewal && this.#routing.intent !== undefined,
+      })
     using _polling = setInterval(poll, pollMs).unref()
     const stopped = AbortSignal.any([this.#stopping.signal, this.#init.ending])
     for (let pauseMs = reconnectMs; !stopped.aborted;) {

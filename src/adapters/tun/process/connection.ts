@@ -6,6 +6,8 @@ import { messagesOf, type Reply, type Report, type Request, send } from './proto
 const checkMs = 2_000
 /** A forwarder hangs if a request waits through so many checks. They are counted, because the whole machine may pause. */
 const checksMax = 8
+/** systemd keeps a connection waiting for a forwarder that cannot start. An emulated machine needs some of this time. */
+const checksUntilClose = 30
 
 /** The agent's connection to one forwarder. */
 export class Connection {
@@ -36,6 +38,7 @@ export class Connection {
     let checks = 0
     const timer = setInterval(() => {
       if (this.#waiting.length > 0 && ++checks % checksMax === 0) onHang()
+      if (checks >= checksUntilClose) this.close()
     }, checkMs)
     try {
       for await (const report of messagesOf<Report>(this.#stream)) {
@@ -52,4 +55,7 @@ export class Connection {
   }
 }
 
-const ended: Reply = { kind: 'reply', error: { code: 'ERR_FORWARDER', details: { detail: 'it has exited' } } }
+const ended: Reply = {
+  kind: 'reply',
+  error: { code: 'ERR_FORWARDER', details: { detail: 'it has exited, or does not answer' } },
+}

@@ -89,7 +89,9 @@ export class LeasedPlane {
       change.intent && withAwaitedPeers(change.intent, this.#isLeased() ? routing.intent : undefined)
     const whole = { ...change, ...(intent && { intent }) }
     const renewed = this.#components.uptimeMs() + leaseMs
-    this.#save({ ...this.#saved, routing: { ...routing, ...whole }, until: intent ? renewed : until })
+    // An agent that keeps crashing before it hears of its peers would never learn of a ban.
+    const renews = intent !== undefined && intent.peers.length === change.intent?.peers.length
+    this.#save({ ...this.#saved, routing: { ...routing, ...whole }, until: renews ? renewed : until })
     await this.#plane.update(whole)
   }
 
