@@ -4,11 +4,13 @@ import type { K3sObservation, K3sUnseen } from '../k3s/types.ts'
 import type { Instant } from '../model/ids.ts'
 import { sameData } from '../model/same-data.ts'
 
+/** A shorter silence is not reported: a busy machine misses a probe now and then. */
+const graceMs = 30_000
 /** k3s may be silent for a third of `dead_after`, within these bounds: a restart gets its chance before a replacement. */
 const patienceMs = { min: 60_000, max: 600_000 }
 /** Each restart doubles the patience, up to this. */
 const backoffMsMax = 3_600_000
-/** A server announces its restart this long before, so that two never take their etcd members down together. */
+/** A server announces its restart up to this long before, so that two never take their etcd members down together. */
 const announceMs = 60_000
 /** A restarted k3s has at least this long to become ready before its server is replaced. */
 const startMs = 300_000
@@ -77,6 +79,7 @@ export class HangTimer {
       // A process that waits for a disk cannot be killed, and its successor would wait too.
       if (part === 'disk' || part === 'unseen')
         return part === 'disk' || isLasting ? { part, restarts, restart: 'never', isLasting } : undefined
+      if (forMs < graceMs) return undefined
       const restart = restartAfter(Math.min(patience * 2 ** restarts, backoffMsMax))
       return { part, restarts, restart, isLasting: isLasting && restarts > 0 }
     }

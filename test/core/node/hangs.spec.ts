@@ -4,7 +4,8 @@ import type { Chain } from '../../../src/core/consensus/chain.ts'
 import type { K3sObservation, K3sStep } from '../../../src/core/k3s/types.ts'
 import type { MemberRecord, MemberView } from '../../../src/core/model/member.ts'
 import { Execution } from '../../../src/core/node/execution.ts'
-import { after, member, planOf, recordOf, secrets } from '../k3s/support.ts'
+import { HangTimer } from '../../../src/core/node/hang-timer.ts'
+import { after, blank, member, planOf, recordOf, secrets } from '../k3s/support.ts'
 
 const three = ['n1', 'n2', 'n3']
 const voting = { ready: true, members: three.map((id) => member(id)) }
@@ -88,4 +89,15 @@ it.each<readonly [string, readonly string[], Parameters<typeof play>[2]]>([
   ['belongs to another cluster', ['n2', 'n3'], () => ({ hung: 'k3s', caHash: 'b'.repeat(64) })],
 ])('never kills a k3s that %s', (_, ready, seen) => {
   expect(play(three, ready, seen).kills).toEqual([])
+})
+
+const context = { deadAfterMs: 300_000, couldBeReady: true }
+
+it('reports nothing before 30 seconds of unbroken silence', () => {
+  const timer = new HangTimer()
+  const reported = [0, 5, 10, 39, 40].filter((second) => {
+    timer.polled({ ...blank, ready: true, ...(second !== 5 && { hung: 'kubelet' }) }, context, second * 1_000)
+    return timer.hang !== undefined
+  })
+  expect(reported).toEqual([40])
 })
