@@ -30,6 +30,7 @@ export const mutants: readonly Mutant[] = [
     'isTokenDelivered(source)',
     'false',
   ]),
+  mutant('folder-follows-interrupted-changes', 'folder', ['cli/site-updates', 'newToken ?? []', '[]']),
   mutant('interrupted-rekey-keeps-the-token', 'token', [
     'client/recovery/intent',
     'shown.level >= 4',

@@ -17,7 +17,7 @@ import { runCommandLine } from '../../src/cli/run.ts'
 import { createFolder } from '../../src/client/folder/create.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { tokensOf, usableConfig, writePending } from '../../src/client/folder/tokens.ts'
-import { muster, type Ran } from './fake-agent.ts'
+import { FakeAgent, muster, type Ran } from './fake-agent.ts'
 
 let directory: string
 let site: SiteFolder
@@ -134,6 +134,17 @@ it.each([
     voucher: stdout.trim(),
     text: expect.stringContaining('# mine'),
   })
+})
+
+it("prints a node's configuration with the folder's newer voucher", async () => {
+  await init()
+  await using cleanup = new AsyncDisposableStack()
+  const agent = cleanup.adopt(new FakeAgent(), (each) => each.close())
+  await agent.listen()
+  agent.answer({ '/v1/site-config': { text: read(site.path('config')) } })
+  const { stdout: voucher } = await inFolder('voucher', 'new', '--machines', '9')
+  expect(voucher).not.toBe('')
+  expect((await inFolder('config', 'site', '--socket', agent.socket)).stdout).toContain(voucher)
 })
 
 it('still has the token after a shell has emptied site.yaml', async () => {

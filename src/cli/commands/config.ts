@@ -71,7 +71,10 @@ A node that is less healthy than before rolls back automatically, and halts the 
     examples: ['muster config site > site.yaml'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      invocation.terminal.stdout.write(await client.siteConfig(optionsOf(invocation)))
+      const { withNewerVoucher } = await import('../../client/folder/config.ts')
+      const { site, terminal } = invocation
+      const text = await client.siteConfig(optionsOf(invocation))
+      terminal.stdout.write(site === undefined ? text : withNewerVoucher(site, text))
     },
   },
   {

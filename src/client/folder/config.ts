@@ -33,12 +33,7 @@ export async function saveSecrets(
 export async function saveApplied(site: SiteFolder, text: string): Promise<boolean> {
   const [before, given] = [usableConfig(site), parseFolderConfig('', text)]
   if (given === undefined || !isTokenOf(site, given.token)) return false
-  const isOlder = (voucherIn(given)?.serial ?? Infinity) < (voucherIn(before)?.serial ?? 0)
-  const next = withVoucher(
-    withLaterToken(text, before.token),
-    given.voucher,
-    isOlder ? before.voucher : undefined,
-  )
+  const next = withNewerVoucher(site, withLaterToken(text, before.token))
   const own = ownText(site)
   if (next !== own) {
     await site.write('configReplaced', own)
@@ -46,6 +41,14 @@ export async function saveApplied(site: SiteFolder, text: string): Promise<boole
   }
   await site.write('configCopy', next)
   return next !== own
+}
+
+/** A configuration with the folder's voucher, if that is a later one for the same site. Nodes keep the one they were given. */
+export function withNewerVoucher(site: SiteFolder, text: string): string {
+  const [own, given] = [usableConfig(site), parseFolderConfig('', text)]
+  if (given === undefined || !isTokenOf(site, given.token)) return text
+  const isOlder = (voucherIn(given)?.serial ?? Infinity) < (voucherIn(own)?.serial ?? 0)
+  return isOlder ? withVoucher(text, given.voucher, own.voucher) : text
 }
 
 function ownText(site: SiteFolder): string {
