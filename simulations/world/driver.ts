@@ -100,7 +100,7 @@ export class Driver {
 
   #observe(machine: Machine): K3sObservation | K3sUnseen {
     const { index } = machine
-    if (this.#around.isUnseen(index)) return { unseen: 'the disk is gone' }
+    if (this.#around.isUnseen(index)) return { unseen: 'the disk is gone', isStuck: true }
     const seen = this.#k3s.observe(index)
     if (this.#around.isMissing(index)) return { ...seen, installed: false }
     return this.#around.wallClocks?.observe(machine, seen) ?? seen

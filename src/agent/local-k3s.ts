@@ -2,6 +2,7 @@ import type { Logger } from '../components/index.ts'
 import type { K3sObservation, K3sStep, K3sUnseen } from '../core/k3s/types.ts'
 import type { Distribution } from '../core/ports.ts'
 import { errorText } from '../errors/index.ts'
+import { isCode } from '../system/files.ts'
 import { type Time, within } from '../system/time.ts'
 import type { EventLoop } from './event-loop.ts'
 import { pollBackoffFactor, pollBackoffMsMax } from './event-loop.ts'
@@ -12,6 +13,7 @@ const pollTimeoutMs = 60_000
 
 const timedOut: K3sUnseen = {
   unseen: `checking k3s timed out after ${pollTimeoutMs / 1_000} s; a disk may be hung`,
+  isStuck: true,
 }
 
 /** The part of k3s that the core drives. */
@@ -90,7 +92,10 @@ export class LocalK3s implements Controller {
     // A result that arrives after the timeout still counts: the machine may just be that slow.
     const poll = distribution
       .observe()
-      .catch((error: unknown) => ({ unseen: `cannot check k3s: ${errorText(error)}` }))
+      .catch((error: unknown) => ({
+        unseen: `cannot check k3s: ${errorText(error)}`,
+        isStuck: isCode(error, 'EIO'),
+      }))
       .then(report)
     const nextPollMs = await within(time, pollTimeoutMs, poll)
     if (nextPollMs === undefined) {

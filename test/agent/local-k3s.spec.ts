@@ -45,7 +45,7 @@ function watched(observe: () => Promise<K3sObservation>, run?: () => Promise<K3s
     const last = heard.findLast((input) => input.kind === 'k3s-observed')?.observation
     return last === undefined || 'unseen' in last ? undefined : last.ready
   }
-  return { k3s, log, ready, distribution }
+  return { k3s, heard, log, ready, distribution }
 }
 
 const seen = async (): Promise<K3sObservation> => ({ ...blank, ready: true })
@@ -90,6 +90,21 @@ it('a look that hangs is given up, and none begins beside it', async () => {
   await vi.advanceTimersByTimeAsync(1)
   expect(ready()).toBe(true)
   expect(distribution.observe).toHaveBeenCalledTimes(2)
+})
+
+it.each([
+  ['a timeout', true],
+  ['EIO', true],
+  ['EMFILE', false],
+])('tells the core whether %s means that the machine is stuck', async (code, isStuck) => {
+  const { k3s, heard } = watched(() =>
+    code === 'a timeout'
+      ? new Promise(() => undefined)
+      : Promise.reject(Object.assign(new Error(code), { code })),
+  )
+  runControllers([k3s])
+  await vi.advanceTimersByTimeAsync(5 * minuteMs)
+  expect(heard.findLast(({ kind }) => kind === 'k3s-observed')).toMatchObject({ observation: { isStuck } })
 })
 
 it('a step that fails again and again is logged when it begins, when its error changes, and when it works', async () => {

@@ -1,9 +1,8 @@
 import type { HungPart } from '../../core/k3s/types.ts'
+import { type ServerPart, WorkedParts } from './worked-parts.ts'
 
 /** `absent`: nothing listens, as during a start. `silent`: the request was accepted, and timed out. */
 export type Reply = 'answered' | 'absent' | 'silent'
-
-type ServerPart = 'k3s' | 'etcd' | 'api'
 
 /** Requests that need no other machine, except that of `api`. Any answer counts, also an error. */
 export interface HangProbes extends Readonly<Record<Exclude<HungPart, 'disk'>, () => Promise<Reply>>> {
@@ -30,31 +29,29 @@ export class HangWatch {
   readonly #probes: HangProbes
   #pid: number | undefined
   /** Parts that have worked in this process. Before that, a server's ports may be open while it waits for a quorum. */
-  readonly #worked = new Set<ServerPart>()
+  readonly #worked: WorkedParts
   #probesAtMs = 0
   #write: { readonly sinceMs: number; isPending: boolean } | undefined
 
-  constructor(probes: HangProbes) {
+  constructor(probes: HangProbes, root: string) {
+    this.#worked = new WorkedParts(root)
     this.#probes = probes
   }
 
   /** `nowMs` is the monotonic clock. */
   async observe({ pid, ready, server }: Polled, nowMs: number): Promise<HungPart | undefined> {
-    if (pid !== this.#pid) this.#worked.clear()
+    const worked = await this.#worked.note(pid, server)
     this.#pid = pid
     if (this.#isDiskFrozen(nowMs)) return 'disk'
     if (pid === undefined) return undefined
-    for (const part of ['k3s', 'etcd', 'api'] as const) if (server?.[part] === true) this.#worked.add(part)
     if (ready && nowMs < this.#probesAtMs) return undefined
-    const part = (await this.#probes.isStopped(pid)) ? 'k3s' : await this.#silentPart(server)
+    const part = (await this.#probes.isStopped(pid)) ? 'k3s' : await this.#silentPart(server, worked)
     this.#probesAtMs = part === undefined ? nowMs + intervalMs : 0
     return part
   }
 
-  async #silentPart(server: Polled['server']): Promise<HungPart | undefined> {
-    const failing = (['k3s', 'etcd', 'api'] as const).filter(
-      (part) => this.#worked.has(part) && server?.[part] === false && (part !== 'api' || server.etcd),
-    )
+  async #silentPart(server: Polled['server'], worked: readonly ServerPart[]): Promise<HungPart | undefined> {
+    const failing = worked.filter((part) => server?.[part] === false && (part !== 'api' || server.etcd))
     const parts = [...failing, 'kubelet', 'containerd'] as const
     const replies = await Promise.all(parts.map((part) => this.#probes[part]()))
     const part = parts[replies.indexOf('silent')]

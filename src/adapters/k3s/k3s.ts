@@ -151,15 +151,18 @@ class K3sDriver implements Distribution {
     this.#unpacked = new UnpackedVersions(this.#layout.data, components.exec)
     this.#version = new BinaryVersion(init.binary, components.exec)
     this.#diagnosis = new Diagnosis(this.#layout, components.services)
-    this.#hangs = new HangWatch({
-      k3s: () => replyTo(askLocal({ url: `${this.#api.supervisor}/ping` })),
-      etcd: () => replyTo(this.#etcd.ping()),
-      api: () => replyTo(this.#api.ask('server', { path: '/livez/ping' })),
-      kubelet: () => replyTo(askLocal({ url: `http://${this.#loopback}:${kubeletHealthPort}/healthz` })),
-      containerd: () => askRuntime(join(init.root, containerdSocket)),
-      write: () => touchDurably(this.#layout.data, components.wallClock()),
-      isStopped,
-    })
+    this.#hangs = new HangWatch(
+      {
+        k3s: () => replyTo(askLocal({ url: `${this.#api.supervisor}/ping` })),
+        etcd: () => replyTo(this.#etcd.ping()),
+        api: () => replyTo(this.#api.ask('server', { path: '/livez/ping' })),
+        kubelet: () => replyTo(askLocal({ url: `http://${this.#loopback}:${kubeletHealthPort}/healthz` })),
+        containerd: () => askRuntime(join(init.root, containerdSocket)),
+        write: () => touchDurably(this.#layout.data, components.wallClock()),
+        isStopped,
+      },
+      init.root,
+    )
   }
 
   async run(step: K3sStep): Promise<K3sStepResult> {

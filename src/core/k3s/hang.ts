@@ -1,7 +1,7 @@
 import type { NodeId } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import { majorityOf } from '../model/majority.ts'
-import type { MemberPhase, MembershipView } from '../model/member.ts'
+import type { MembershipView } from '../model/member.ts'
 import { membersById } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
@@ -26,6 +26,7 @@ export interface HangInput {
   readonly view: MembershipView
   /** Servers with a ready k3s and a connection to this node. */
   readonly serving: readonly NodeId[]
+  readonly connected: readonly NodeId[]
   readonly observation: K3sObservation | undefined
   /** A step is in progress. */
   readonly busy: boolean
@@ -41,6 +42,12 @@ const symptoms: Readonly<Record<Hang['part'], string>> = {
   unready: 'k3s does not become ready',
   unseen: 'k3s cannot be checked',
 }
+
+/**
+ * How the note of a hung server ends while its etcd member works. Other hung servers read these words to take turns, so
+ * they are part of the protocol.
+ */
+const voterNotes = { stays: '; etcd works', queued: '; etcd works, restart pending' }
 
 /** Adds the remedy for a hang to a decision: k3s is restarted, and a server that this does not help asks to be replaced. */
 export function treatHang(decision: K3sDecision, hang: Hang | undefined, input: HangInput): K3sDecision {
@@ -77,8 +84,12 @@ export function treatHang(decision: K3sDecision, hang: Hang | undefined, input: 
   }
   // Before that, the voters would take a new note for progress.
   if (plan.header.phase !== 'active') return treated
-  const isVoting = hasRole && observation?.members !== undefined && !kills
-  if (!resigns) return { ...treated, note: symptom, phase: phaseOf(decision, hang, isVoting) }
+  if (!resigns) {
+    const isVoting = hasRole && observation?.members !== undefined && !busy && treated.steps.length === 0
+    const isReady = decision.phase === 'k3s-ready' || decision.phase === 'k3s-outdated'
+    const note = `${symptom}${isVoting ? voterNote(hang) : ''}`
+    return { ...treated, note, phase: isReady ? 'k3s-joining' : decision.phase }
+  }
   const lost = { generation: plan.header.generation, memberId, hangs: true } as const
   return { ...treated, note: symptom, phase: 'stopped', say: { lost } }
 }
@@ -97,25 +108,23 @@ function restartText({ restart }: Hang, mayRestart: boolean): string {
     : 'muster restarts k3s once etcd has quorum without this server'
 }
 
-/** A server whose etcd member works queues for its restart as one with outdated flags does. */
-function phaseOf({ phase }: K3sDecision, { restart }: Hang, isVoting: boolean): MemberPhase {
-  if (!isVoting) return phase === 'k3s-ready' || phase === 'k3s-outdated' ? 'k3s-joining' : phase
-  return restart === 'soon' || restart === 'due' ? 'k3s-outdated' : phase
+function voterNote({ restart }: Hang): string {
+  // A member on a frozen disk may answer reads, but it cannot vote.
+  if (restart === 'never') return ''
+  return restart === 'later' ? voterNotes.stays : voterNotes.queued
 }
 
-/** How many other servers are ready, and are not going to restart before this one. */
-function steadyServers({ self, plan, view, serving }: HangInput): number {
+/** How many other servers have a working etcd member, and are not going to restart before this one. */
+function steadyServers({ self, plan, view, serving, connected }: HangInput): number {
   const members = membersById(view)
-  return serving.filter((id) => {
+  return serversOfPlan(plan).filter(({ nodeId: id }) => {
     const member = members.get(id)
-    const isAhead = id < self && member?.record.phase === 'k3s-outdated'
-    return (
-      id !== self &&
-      member?.liveness !== 'dead' &&
-      member?.liveness !== 'suspect' &&
-      !isAhead &&
-      !hasLease(plan, id)
-    )
+    if (id === self || member === undefined || !connected.includes(id) || hasLease(plan, id)) return false
+    if (member.liveness === 'dead' || member.liveness === 'suspect') return false
+    const { note } = member.record
+    // A server with outdated flags waits for a hung one, so it is never ahead.
+    if (note.endsWith(voterNotes.queued)) return id > self
+    return serving.includes(id) || note.endsWith(voterNotes.stays)
   }).length
 }
 

@@ -260,4 +260,6 @@ export interface K3sObservation {
 export interface K3sUnseen {
   /** Why, for people. */
   readonly unseen: string
+  /** The poll timed out, or a disk failed. Any other error may be the agent's own, and says nothing about k3s. */
+  readonly isStuck?: boolean
 }

@@ -54,8 +54,9 @@ export function isCause(written: WrittenCause, code: 'removed-by-order' | 'could
   return typeof written === 'string' ? written === decisive[code] : written.code === code
 }
 
-/** Whether a node lost its role because its own k3s hung. */
-export function isHang(written: WrittenCause): boolean {
+/** Whether a node lost its role because it could not join the control plane, or because its own k3s hung. */
+export function hasFailedAsServer(written: WrittenCause): boolean {
+  if (isCause(written, 'could-not-join')) return true
   if (typeof written === 'string') return false
   return (written.code === 'server-ended' || written.code === 'ended-while-joining') && written.end === 'hung'
 }

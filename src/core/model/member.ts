@@ -60,7 +60,10 @@ export interface MemberRecord {
   readonly birth: Hash
   readonly facts: NodeFacts
   readonly phase: MemberPhase
-  /** Progress within the phase, one line, for people. A change counts as progress of the initialiser. */
+  /**
+   * Progress within the phase, one line, for people. A change counts as progress of the initialiser, and hung servers
+   * take turns by its ending.
+   */
   readonly note: string
   readonly left: boolean
   /** libp2p multiaddrs to dial. */

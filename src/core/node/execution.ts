@@ -437,7 +437,8 @@ export class Execution {
     const { generation } = plan.header
     const current = this.#seenUnder === generation ? decided : withoutList(decided)
     const isStarting = this.#starting || startsNow || this.#startFailed
-    const place = { self: around.self, plan, view: around.view, serving: noticed.serving }
+    const { serving, connected } = noticed
+    const place = { self: around.self, plan, view: around.view, serving, connected }
     const couldBeReady = around.overlayUp && decided.phase !== 'stopped' && hasServers(place)
     this.#hangContext = { deadAfterMs: plan.body.spec.timers.deadAfterMs, couldBeReady }
     const busy = this.#busy || !this.#fresh

@@ -63,8 +63,8 @@ export class HangTimer {
   }
 
   #judge(seen: K3sObservation | K3sUnseen, context: HangContext, now: Instant): Hang | undefined {
-    const part = 'unseen' in seen ? 'unseen' : seen.hung
-    const of = 'unseen' in seen || part !== undefined ? 'silent' : this.#stateOf(seen, context)
+    const part = 'unseen' in seen ? (seen.isStuck === true ? 'unseen' : undefined) : seen.hung
+    const of = part === undefined ? this.#stateOf(seen, context) : 'silent'
     if (this.#streak?.of !== of) this.#streak = { of, since: now }
     const { since } = this.#streak
     const forMs = now - since
@@ -93,7 +93,11 @@ export class HangTimer {
     return restart === 'later' && !isLasting ? undefined : { part: 'unready', restarts, restart, isLasting }
   }
 
-  #stateOf(seen: K3sObservation, { couldBeReady }: HangContext): 'unready' | 'waiting' | 'healthy' {
+  #stateOf(
+    seen: K3sObservation | K3sUnseen,
+    { couldBeReady }: HangContext,
+  ): 'unready' | 'waiting' | 'healthy' {
+    if ('unseen' in seen) return 'waiting'
     if (seen.ready) return 'healthy'
     const isExplained = !unitAlive(seen) || seen.crashLooping || (seen.trouble ?? seen.fullDisk) !== undefined
     return couldBeReady && (this.#isRecovering || !isExplained) ? 'unready' : 'waiting'

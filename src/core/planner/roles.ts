@@ -1,5 +1,5 @@
 import type { Cause, ServerEnd } from '../model/cause.ts'
-import { isCause, isHang } from '../model/cause.ts'
+import { hasFailedAsServer } from '../model/cause.ts'
 import type { NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
 import { majorityOf } from '../model/majority.ts'
@@ -439,9 +439,7 @@ function pickSpare(spares: readonly Candidate[], zones: readonly string[]): Cand
 
 /** Whether this spare has failed to join the control plane before, or hung as a server. */
 function hasFailed({ assignments }: RolesInput, { id }: Candidate): boolean {
-  return assignments.some(
-    ({ nodeId, reason }) => nodeId === id && (isCause(reason, 'could-not-join') || isHang(reason)),
-  )
+  return assignments.some(({ nodeId, reason }) => nodeId === id && hasFailedAsServer(reason))
 }
 
 /**

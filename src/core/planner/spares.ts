@@ -1,5 +1,5 @@
 import { historyOf } from '../model/epoch.ts'
-import { isCause } from '../model/cause.ts'
+import { hasFailedAsServer } from '../model/cause.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { MembershipView, MemberView } from '../model/member.ts'
 import { isWitness } from '../model/member.ts'
@@ -38,9 +38,9 @@ export function sparesIn(
   return sparesBeside(witnesses, spares).map(({ member }) => member)
 }
 
-/** Whether this spare works well, and has not failed to join the control plane before. */
+/** Whether this spare works well, and has not failed as a server before. */
 export function isUntried(member: MemberView, plan: ClusterPlan): boolean {
   const assignment = assignmentOf(plan.body, member.record.nodeId)
-  const hasFailed = assignment !== undefined && isCause(assignment.reason, 'could-not-join')
+  const hasFailed = assignment !== undefined && hasFailedAsServer(assignment.reason)
   return isSpare(member, plan) && isReady(member) && !hasFailed
 }

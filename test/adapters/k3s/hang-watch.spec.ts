@@ -4,17 +4,26 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { askRuntime, isStopped } from '../../../src/adapters/k3s/hang-probes.ts'
 import { type HangProbes, HangWatch, type Polled } from '../../../src/adapters/k3s/hang-watch.ts'
 
+let directory: string
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'muster-hang-'))
+  return () => rmSync(directory, { recursive: true })
+})
+
 function watchOf(silent: readonly string[], change: Partial<HangProbes> = {}): HangWatch {
   const probe = (part: string) => async () => (silent.includes(part) ? 'silent' : 'answered')
-  return new HangWatch({
-    ...{ k3s: probe('k3s'), etcd: probe('etcd'), api: probe('api') },
-    ...{ kubelet: probe('kubelet'), containerd: probe('containerd') },
-    ...{ write: async () => undefined, isStopped: async () => false, ...change },
-  })
+  return new HangWatch(
+    {
+      ...{ k3s: probe('k3s'), etcd: probe('etcd'), api: probe('api') },
+      ...{ kubelet: probe('kubelet'), containerd: probe('containerd') },
+      ...{ write: async () => undefined, isStopped: async () => false, ...change },
+    },
+    directory,
+  )
 }
 
 const server = (k3s: boolean, etcd: boolean, api: boolean): Polled => ({
@@ -38,6 +47,15 @@ it.each([
   expect(await watch.observe(polled, 30_000)).toBe(part)
 })
 
+it('knows after a restart of the agent what has worked, but only in the same process of k3s', async () => {
+  const afterRestart = (polled: Polled) => watchOf(['etcd']).observe(polled, 0)
+  const withoutEtcd = server(true, false, false)
+  await afterRestart(healthy)
+  expect(await afterRestart(withoutEtcd)).toBe('etcd')
+  expect(await afterRestart({ ...withoutEtcd, pid: 8 })).toBeUndefined()
+  expect(await afterRestart(withoutEtcd)).toBeUndefined()
+})
+
 it('sees a process that was stopped before it opened a port', async () => {
   expect(await watchOf([], { isStopped: async () => true }).observe(down, 0)).toBe('k3s')
 })
@@ -55,15 +73,11 @@ it('sees a frozen disk with one write, and that it thaws', async () => {
 })
 
 it('tells a stopped runtime from one that answers, and from none', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'muster-hang-'))
   const path = join(directory, 'socket')
   expect(await askRuntime(path, 60_000)).toBe('absent')
   const program = 'http2.createServer((_, reply) => reply.end()).listen(process.argv[1], () => console.log())'
   const child = spawn(process.execPath, ['-e', program, path])
-  onTestFinished(() => {
-    child.kill('SIGKILL')
-    rmSync(directory, { recursive: true })
-  })
+  onTestFinished(() => void child.kill('SIGKILL'))
   await once(child.stdout, 'data')
   expect([await askRuntime(path, 60_000), await isStopped(child.pid!)]).toEqual(['answered', false])
   child.kill('SIGSTOP')

@@ -10,13 +10,19 @@ import { after, blank, member, planOf, recordOf, secrets } from '../k3s/support.
 const three = ['n1', 'n2', 'n3']
 const voting = { ready: true, members: three.map((id) => member(id)) }
 
-/** Polls n1 every minute for four hours. `kills` are minutes. */
+/** Polls n1 every minute for four hours. `kills` are minutes, and `said` has an entry for each. */
 function play(
   servers: readonly string[],
   ready: readonly string[],
   seen: (minute: number) => Partial<K3sObservation>,
+  peer: Partial<MemberRecord> = {},
 ) {
-  const plan = planOf({ phase: 'active', generation: 2, level: 4 }, servers)
+  const { header, body } = planOf({ phase: 'active', generation: 2, level: 4 }, servers)
+  // n0 is a server with a lower id than n1.
+  const lower = servers.includes('n0')
+    ? [{ ...body.assignments[0]!, nodeId: 'n0', address4: '10.144.0.9' }]
+    : []
+  const plan = { header, body: { ...body, assignments: [...lower, ...body.assignments] } }
   const hasEtcdData = servers.includes('n1')
   const execution = new Execution(recordOf(plan, { secrets, ready: true, memberId: 'a1' }), 'b0', 0)
   const members = ready.map((nodeId) => ({
@@ -24,11 +30,13 @@ function play(
     record: {
       nodeId,
       phase: 'k3s-ready',
+      note: '',
       etcd: [],
       specKeys: {},
       facts: {},
       endpoints: [],
       plan: plan.header,
+      ...peer,
     },
   })) as unknown as MemberView[]
   const around = {
@@ -44,18 +52,21 @@ function play(
     view: { self: 'n1', members },
   }
   const kills: number[] = []
+  const said: Pick<MemberRecord, 'phase' | 'note'>[] = []
   let started: K3sStep | undefined
   for (let minute = -1; minute < 240; minute++) {
     const now = (minute + 1) * 60_000
     execution.polled(after(started, { hasEtcdData, ...(started && seen(minute)) }), 2, now)
     const step = execution.decide(around, now).decision?.steps[0]
+    const { phase, note } = execution.decision!
+    if (minute >= 0) said.push({ phase, note })
     if (step === undefined) continue
     if (step.kind === 'kill') kills.push(minute)
     else started = step
     execution.result({ kind: 'done', step: step.kind }, now)
   }
   expect(execution.decision?.say.lost).toBeUndefined()
-  return { kills, message: execution.decision?.condition.message }
+  return { kills, said, message: execution.decision?.condition.message }
 }
 
 it.each([
@@ -91,6 +102,21 @@ it.each<readonly [string, readonly string[], Parameters<typeof play>[2]]>([
   expect(play(three, ready, seen).kills).toEqual([])
 })
 
+it('a hung server never says that it is ready, but others count on its etcd member until its turn', () => {
+  const seen = () => ({ ...voting, hung: 'containerd' as const })
+  const waiting = play(three, ['n2'], seen).said.slice(1)
+  expect(new Set(waiting.map(({ phase }) => phase))).toEqual(new Set(['k3s-joining']))
+  const { kills, said } = play(three, ['n2', 'n3'], seen, waiting.at(-1))
+  expect(kills[0]).toBe(2)
+  expect(play(['n0', 'n1', 'n2'], ['n0', 'n2'], seen, waiting.at(-1)).kills).toEqual([])
+  expect(play(three, ['n2', 'n3'], seen, said[2]).kills).toEqual([])
+})
+
+it('does not wait for a server with outdated flags, which waits for it', () => {
+  const seen = () => ({ ...voting, hung: 'containerd' as const })
+  expect(play(['n0', 'n1', 'n2'], ['n0', 'n2'], seen, { phase: 'k3s-outdated' }).kills[0]).toBe(2)
+})
+
 const context = { deadAfterMs: 300_000, couldBeReady: true }
 
 it('reports nothing before 30 seconds of unbroken silence', () => {
@@ -100,4 +126,13 @@ it('reports nothing before 30 seconds of unbroken silence', () => {
     return timer.hang !== undefined
   })
   expect(reported).toEqual([40])
+})
+
+it.each([
+  [{ unseen: 'timed out', isStuck: true }, true],
+  [{ unseen: 'EMFILE' }, undefined],
+])('gives up a server for polls that fail only if they are stuck: %o', (seen, isLasting) => {
+  const timer = new HangTimer()
+  for (const now of [0, 3_600_000]) timer.polled(seen, context, now)
+  expect(timer.hang?.isLasting).toBe(isLasting)
 })

@@ -1,6 +1,8 @@
 // Proves that a server that reports the loss of its own etcd data is replaced like a dead one but keeps its vote, and
 // that nobody else's report has this effect.
 import { expect, it } from 'vitest'
+import { announce } from '../../../src/core/model/level.ts'
+import { isUntried, sparesIn } from '../../../src/core/planner/spares.ts'
 import type { Case } from './judge-steps.ts'
 import { Site, node, signed } from './site.ts'
 import type { Spoil } from './spoil.ts'
@@ -62,6 +64,28 @@ it.each([
   })
   site.report()
   expect(site.next().kind).toBe(kind)
+})
+
+it('a server that was replaced for a hang is no reason for the next one to resign', () => {
+  const site = new Site(4, {}, () => ({ version: announce('0.4.0', 4) })).born()
+  site.settle()
+  const victim = site.servers()[0] as string
+  site.set(victim, { phase: 'stopped' })
+  const { generation } = site.chain()
+  site.say(victim, {
+    kind: 'lost',
+    ...site.base(),
+    generation,
+    memberId: `e${victim.slice(-4)}`,
+    hangs: true,
+  })
+  site.report()
+  site.settle()
+  site.set(victim, { phase: 'k3s-ready' })
+  site.settle()
+  const { plan } = site.certified()
+  const spares = sparesIn(site.view(), plan)
+  expect(spares.map((one) => [one.record.nodeId, isUntried(one, plan)])).toEqual([[victim, false]])
 })
 
 it('takes in nobody beside a server that halted and has not said why yet', () => {
