@@ -1,7 +1,7 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|roll-out|backups|recovery|application|registry|image|iso|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|registry|image|iso|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
-// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `chunks`, `roll-out`, `backups`; `recovery` and `application`, which alone use `--k3s`; `image`,
+// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery` and `application`, which alone use `--k3s`; `image`,
 // `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
 // `registry`, which needs docker-registry and skopeo.
@@ -30,6 +30,7 @@ import { measureOverlay } from './bench/overlay.ts'
 import { measureChunks } from './bench/chunks.ts'
 import { measureRecovery } from './bench/recovery.ts'
 import { measureRegistry } from './bench/registry.ts'
+import { measureRelease } from './bench/release.ts'
 import { measureRestarts } from './bench/restarts.ts'
 import { measureRollOut } from './bench/roll-out.ts'
 import { measureSimulator } from './bench/simulator.ts'
@@ -45,6 +46,8 @@ const measurements = [
   'nat',
   'netboot',
   'chunks',
+  'release',
+  'large-release',
   'roll-out',
   'backups',
   'recovery',
@@ -93,7 +96,10 @@ if (isWanted('overlay'))
 if (isWanted('restarts')) figures.push(...(await measureRestarts(runs, bundle)))
 if (isWanted('nat')) figures.push(...(await measureNat(runs, bundle)))
 if (isWanted('netboot')) figures.push(...(await measureNetboot(runs, bundle)))
-if (isWanted('chunks')) figures.push(...(await measureChunks(runs)))
+if (isWanted('chunks'))
+  figures.push(...(await measureChunks(runs, 'lan')), ...(await measureChunks(runs, 'slow')))
+if (isWanted('release')) figures.push(...(await measureRelease(bundle, 2, 1_024)))
+if (isWanted('large-release')) figures.push(...(await measureRelease(bundle, 5, 2_048)))
 if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))
   figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))

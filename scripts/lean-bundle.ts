@@ -16,6 +16,16 @@ const languageSorts =
   /\/@libp2p\/(peer-record\/dist\/src\/peer-record\/utils|peer-store\/dist\/src\/utils\/(dedupe-addresses|to-peer-pb))\.js$/
 const languageComparison = /([\w.]+(?:\(\))?)\.localeCompare\(([\w.]+(?:\(\))?)\)/g
 
+/** Waste for every message of a link: an exception with its stack when no byte is left, and a copy that is never used. */
+const wastes = [
+  [
+    '/@libp2p/utils/dist/src/length-prefixed-decoder.js',
+    'while (true)',
+    'while (this.buffer.byteLength > 0)',
+  ],
+  ['/libp2p-noise/dist/src/utils.js', 'chunk.subarray(i, end - CHACHA_TAG_LENGTH)', 'undefined'],
+] as const
+
 /** Directory of the innermost package in a path, the package's name, and the path inside it. */
 const packageFile = /^(.*\/node_modules\/((?:@[^/]+\/)?[^/]+))(\/.*)$/
 
@@ -58,6 +68,11 @@ export function leanStart(): Plugin {
       return `module.exports = ${code}`
     },
     transform: (code, id) => {
+      for (const [file, waste, replacement] of wastes) {
+        if (!id.endsWith(file)) continue
+        if (!code.includes(waste)) throw new Error(`${id} does not contain ${waste}`)
+        return code.replace(waste, replacement)
+      }
       if (languageSorts.test(id)) return withoutLanguage(code, id)
       if (!numberTables.test(id)) return null
       const table = /^export default (\[[\d,\s]+\]);/.exec(code)?.[1]

@@ -1,16 +1,28 @@
-// One host of the measurement in chunks.ts: the overlay and the exchange of chunks in one process, as in an agent. Arguments:
-// those of overlay-host.ts. At SIGUSR2, it begins to get chunks from the host before it, and says each second how many.
-import { createHash } from 'node:crypto'
+// One of the two hosts in chunks.ts: `chunks-host.ts INDEX`. It answers each JSON line with another.
+import { createWriteStream } from 'node:fs'
+import { createInterface } from 'node:readline'
+import { pipeline } from 'node:stream/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
 import { createNetwork } from '../../src/adapters/libp2p/index.ts'
+import { ChunkFetcher } from '../../src/agent/chunk-fetcher.ts'
+import { indexFile, ServedFiles } from '../../src/system/served-files.ts'
+import { realTime } from '../../src/system/time.ts'
 import { secretNamed } from '../../src/testing/network-suite.ts'
 import { keysOf } from '../../test/adapters/libp2p/keys.ts'
 
+// As in `muster agent`.
+for (const flag of [
+  'semi-space-growth-factor=1',
+  'optimize-for-size',
+  'heap-growing-percent=15',
+  'no-parallel-scavenge',
+])
+  setFlagsFromString(`--${flag}`)
 const quiet = { debug: () => undefined, info: () => undefined, warn: () => undefined }
-const index = Number(/\d+$/.exec(process.argv[2] ?? '')?.[0])
-const fetchesAtOnce = 16
-
+const index = Number(process.argv[2])
 const networks = await Promise.all(
-  [0, 1, 2].map((node) =>
+  [0, 1].map((node) =>
     createNetwork(
       { logger: quiet },
       {
@@ -27,33 +39,41 @@ const networks = await Promise.all(
     ),
   ),
 )
-const network = networks[index]!
-await network.start(() => undefined)
+const [network, peer] = [networks[index]!, networks[1 - index]!.self]
+const files = new ServedFiles()
+network.chunks.serve((chunk) => files.readChunk(chunk))
+network.site.serve(async (request) => request)
 network.setDoor({ banned: [], members: networks.map(({ self }) => self).toSorted() })
+await network.start(() => undefined)
+while (!network.peers().some(({ connected }) => connected)) await sleep(50)
 
-const chunks = new Map(
-  Array.from({ length: 64 }, (_, number) => {
-    const bytes = createHash('shake256', { outputLength: 65_536 }).update(`chunk ${number}`).digest()
-    return [createHash('sha256').update(bytes).digest('hex'), bytes] as const
-  }),
-)
-network.chunks.serve(async (chunk) => chunks.get(chunk))
+for await (const line of createInterface({ input: process.stdin })) {
+  const { path, id } = JSON.parse(line) as { readonly path: string; readonly id?: string }
+  console.log(
+    JSON.stringify(
+      id === undefined ? { id: files.add(path, await indexFile(path)) } : await fetchFile(id, path),
+    ),
+  )
+}
+process.exit(0)
 
-process.on('SIGUSR2', () => {
-  const ids = [...chunks.keys()]
-  const { signal } = new AbortController()
-  let bytes = 0
-  const get = async (next: number): Promise<void> => {
-    const chunk = await network.chunks.fetch(networks[index - 1]!.self, ids[next % ids.length]!, signal)
-    bytes += chunk.length
-    return get(next + fetchesAtOnce)
-  }
-  for (let first = 0; first < fetchesAtOnce; first++) void get(first)
-  setInterval(() => {
-    process.stdout.write(`${JSON.stringify({ megabytesPerSecond: bytes / 1e6 })}\n`)
-    bytes = 0
-  }, 1_000)
-})
-
-// It ends with its input.
-await import('../../test/adapters/tun/overlay-host.ts')
+/** Also reports the slowest request, of two round trips, on the connection that the transfer shares with gossip. */
+async function fetchFile(id: string, path: string): Promise<{ readonly linkMs: number }> {
+  const fetcher = new ChunkFetcher(
+    { chunks: network.chunks, sources: () => [peer], time: realTime },
+    'stored',
+  )
+  let linkMs = 0
+  const asking = setInterval(() => {
+    const askedAt = performance.now()
+    void network.site
+      .request(peer, Buffer.from('ping'), AbortSignal.timeout(10_000))
+      .then(() => (linkMs = Math.max(linkMs, performance.now() - askedAt)))
+  }, 500)
+  await pipeline(
+    fetcher.file(id, new AbortController().signal, (detail) => new Error(detail)),
+    createWriteStream(path, { flush: true, highWaterMark: 2 ** 21 }),
+  )
+  clearInterval(asking)
+  return { linkMs }
+}

@@ -1,82 +1,97 @@
+import { once } from 'node:events'
+import { mkdtempDisposableSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { createNetLab } from '../../test/support/netns.ts'
+import { createNetLab, type NetLab, type NetProcess } from '../../test/support/netns.ts'
 import type { Figure } from './figures.ts'
-import { median } from './figures.ts'
-import { inside, musterOf, until } from './tunnels.ts'
+import { p99Of, scpCommands } from './scp.ts'
+import { inside, muster, run, until } from './tunnels.ts'
 
 const program = fileURLToPath(new URL('chunks-host.ts', import.meta.url))
-const pings = 1_000
+const delayLine = fileURLToPath(new URL('../../src/lab/delay-line.ts', import.meta.url))
 
-/** Members of etcd send each other a sign of life this often. */
-const heartbeatMs = 100
-
-/** Round trips through the overlay to one host, in milliseconds. */
-interface RoundTrips {
-  readonly middle: number
-  /** Only one of a hundred takes longer. */
-  readonly late: number
+const links = {
+  lan: { title: 'a file on a LAN', megabytes: 500 },
+  slow: { title: 'a file at 10 Mbit/s and 50 ms', megabytes: 12 },
 }
 
-/**
- * Measures what other machines notice while a release passes through one: packets of the overlay, which etcd uses, take their
- * turn in the same process.
- */
-export async function measureChunks(runs: number): Promise<readonly Figure[]> {
-  const rest: RoundTrips[] = []
-  const busy: RoundTrips[] = []
-  const speeds: number[] = []
-  for (let run = 1; run <= runs; run++) {
-    process.stdout.write(`chunks ${run} of ${runs}\n`)
-    await using lab = await createNetLab(
-      'bench',
-      [1, 2, 3].map((host) => ({ ipv4: `192.0.2.${host}/24` })),
-    )
-    const [near, far] = [lab.host(0), lab.host(1)]
-    const last = lab.host(2).node(program, 'node-2', '7947')
-    const tunnel = await musterOf(program).start([near, far])
-    const ping = (): RoundTrips => {
-      const output = inside(near, 'ping', '-i', '0.005', '-c', String(pings), tunnel.address)
-      const times = [...output.matchAll(/time=([\d.]+) ms/g)].map(([, time]) => Number(time))
-      return {
-        middle: median(times),
-        late: times.toSorted((a, b) => a - b)[Math.floor(0.99 * times.length)]!,
-      }
-    }
-    await until(() => inside(near, 'ping', '-c', '1', '-W', '1', tunnel.address))
-    ping()
-    rest.push(ping())
-    const middle = tunnel.processes[1]!
-    // The middle one gets everything from the first, and hands it on to the last.
-    for (const { child } of [middle, last]) child.kill('SIGUSR2')
-    const speed = (line: unknown): number | undefined =>
-      (line as { readonly megabytesPerSecond?: number }).megabytesPerSecond || undefined
-    await last.until('chunks at the last host', speed, 30_000)
-    const from = middle.lines.length
-    busy.push(ping())
-    speeds.push(await middle.until('its speed', speed, 15_000, from))
-    await tunnel.stop()
+/** Copies a file from disk to disk with the chunk transfer and with scp, and pings through the overlay meanwhile. */
+export async function measureChunks(runs: number, link: keyof typeof links): Promise<readonly Figure[]> {
+  const { title, megabytes } = links[link]
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'muster-bench-'))
+  const [original, copy] = [join(directory.path, 'original'), join(directory.path, 'copy')]
+  run('sh', '-c', `openssl rand ${megabytes * 1e6} >"$0" && sync "$0"`, original)
+  await using lab = await createNetLab('bench', [{ ipv4: '192.0.2.1/24' }, { ipv4: '192.0.2.2/24' }, {}])
+  if (link === 'slow') await slowDown(lab)
+  const [from, to] = [lab.host(0), lab.host(1)]
+  const scp = scpCommands(directory.path)
+  from.spawn('env', scp.serve)
+  const [sender, receiver] = [from, to].map((host, index) =>
+    host.spawn('env', ['MALLOC_ARENA_MAX=1', process.execPath, program, String(index)]),
+  )
+  const { address } = await muster.start([from, to])
+  await until(() => inside(from, 'ping', '-c', '1', '-W', '1', address))
+  const { id } = await ask<{ id: string }>(sender!, { path: original })
+  const timed = async <T>(work: () => Promise<T>) => {
+    const ping = from.spawn('ping', ['-i', '0.02', address])
+    const startedAt = performance.now()
+    const result = await work()
+    const speed = (1_000 * megabytes) / (performance.now() - startedAt)
+    await ping.kill()
+    run('cmp', original, copy)
+    rmSync(copy)
+    return { result, speed, p99: p99Of(ping.lines.join('\n')) }
   }
-  const figure = (what: string, values: readonly number[], unit = 'ms'): Figure => ({ what, unit, values })
+  const both = async () => ({
+    own: await timed(() => ask<{ linkMs: number }>(receiver!, { id, path: copy })),
+    peer: await timed(() => once(to.spawn('env', scp.copy(`192.0.2.1:${original}`, copy)).child, 'exit')),
+  })
+  const results = [await both()]
+  while (results.length < runs) results.push(await both())
   return [
-    figure(
-      'overlay: round trip at rest',
-      rest.map(({ middle }) => middle),
-    ),
-    figure(
-      'the same while a release passes through',
-      busy.map(({ middle }) => middle),
-    ),
-    figure(
-      'the latest of 100 packets, at rest',
-      rest.map(({ late }) => late),
-    ),
+    { what: title, unit: 'MB/s', values: results.map(({ own }) => own.speed) },
+    { what: '  with scp', unit: 'MB/s', values: results.map(({ peer }) => peer.speed) },
     {
-      ...figure(
-        'the same while a release passes through',
-        busy.map(({ late }) => late),
-      ),
-      goal: { of: 'p50', most: heartbeatMs },
+      what: '  against scp',
+      unit: 'x',
+      goal: { of: 'p50', least: 0.5 },
+      values: results.map(({ own, peer }) => own.speed / peer.speed),
     },
-    figure('speed of that release', speeds, 'MB/s'),
+    { what: "  the overlay's p99 round trip", unit: 'ms', values: results.map(({ own }) => own.p99) },
+    { what: '  the same during scp', unit: 'ms', values: results.map(({ peer }) => peer.p99) },
+    {
+      what: '  slowest request on the same connection',
+      unit: 'ms',
+      values: results.map(({ own }) => own.result.linkMs),
+    },
   ]
+}
+
+function ask<T>(host: NetProcess, command: object): Promise<T> {
+  host.tell(command)
+  return host.until('its answer', (line) => line as T, 300_000, host.lines.length)
+}
+
+/** Rewires the first two hosts through the third, which has the delay, the bottleneck and a modem's deep queue. */
+async function slowDown(lab: NetLab): Promise<void> {
+  const middle = lab.host(2)
+  await middle.node(delayLine, 'tap0', 'tap1', '25').until('the delay line', (line) => line === 'forwarding')
+  for (const side of [0, 1]) {
+    const host = lab.host(side)
+    host.ip('link', 'del', 'eth0')
+    inside(
+      middle,
+      'sh',
+      '-ec',
+      `ip link add br${side} up type bridge mcast_snooping 0
+      ip link add wire${side} up master br${side} type veth peer name eth0 netns ${host.name}
+      ip link set tap${side} up master br${side}
+      tc qdisc add dev wire${side} root tbf rate 10mbit burst 10k latency 1s`,
+    )
+    host.ip('addr', 'add', `192.0.2.${side + 1}/24`, 'dev', 'eth0')
+    host.ip('link', 'set', 'eth0', 'up')
+    // Linux's default, whatever this machine uses.
+    host.ip('route', 'replace', '192.0.2.0/24', 'dev', 'eth0', 'congctl', 'cubic')
+  }
 }

@@ -9,7 +9,7 @@ keepHeapSmall()
 const { readImageKeys } = await import('../../src/os/disk/image-keys.ts')
 const { openImage } = await import('../../src/os/install/open-image.ts')
 const { openInRegistry } = await import('../../src/os/install/registries.ts')
-const { chunkBytesDefault, inChunks } = await import('../../src/os/install/stages.ts')
+const { appendAll } = await import('../../src/os/install/verified-image.ts')
 const { manifestFiles } = await import('../../src/os/model/manifest.ts')
 
 const [reference = '', key = '', directory = ''] = process.argv.slice(2)
@@ -17,7 +17,7 @@ const source = await openInRegistry(reference, { root: '' })
 const image = await openImage(source, await readImageKeys([key]))
 for (const name of manifestFiles) {
   await using file = await open(join(directory, name), 'w')
-  for await (const bytes of inChunks(chunkBytesDefault)(image.open(name))) await file.write(bytes)
+  await appendAll(file, image.open(name))
   await file.sync()
 }
 await source.close()

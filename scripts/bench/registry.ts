@@ -12,6 +12,7 @@ import { smallImage } from '../../src/lab/machine/small-image.ts'
 import { architectureOfMachine } from '../../src/os/install/machine-facts.ts'
 import { encodeManifest } from '../../src/os/model/manifest.ts'
 import { startRegistry } from '../../test/support/registry.ts'
+import { leanStart } from '../lean-bundle.ts'
 import type { Figure } from './figures.ts'
 
 const mebibyte = 2 ** 20
@@ -41,7 +42,7 @@ export async function measureRegistry(runs: number, bundle: string): Promise<Fig
     await build({
       input,
       platform: 'node',
-      external: ['koffi'],
+      plugins: [leanStart()],
       output: { dir: at('pull'), entryFileNames: 'pull.mjs', chunkFileNames: '[name].mjs' },
     })
     const figures: Figure[] = []
@@ -80,7 +81,7 @@ export async function measureRegistry(runs: number, bundle: string): Promise<Fig
         {
           what: `${what}, against skopeo`,
           unit: 'x',
-          goal: { of: 'p50', most: 1.2 },
+          goal: { of: 'p50', most: 1.1 },
           values: results.map(({ own, skopeo }) => own / skopeo),
         },
         {

@@ -42,11 +42,10 @@ export const plain: Contestant = {
   }),
 }
 
-/** @param program what runs the overlay: `overlay-host.ts`, or a program that imports it */
-export const musterOf = (program: string): Contestant => ({
+export const muster: Contestant = {
   name: 'muster',
   async start(pair) {
-    const processes = pair.map((host, index) => host.node(program, `node-${index}`, '7947'))
+    const processes = pair.map((host, index) => host.node(overlayHost, `node-${index}`, '7947'))
     const keys = await Promise.all(
       processes.map((one) => one.until('the key', (line) => field(line, 'started', 'publicKey'))),
     )
@@ -69,9 +68,7 @@ export const musterOf = (program: string): Contestant => ({
     }
     return { devices: ['muster0', 'muster0'], address: address(1), processes, stop: () => end(processes) }
   },
-})
-
-export const muster: Contestant = musterOf(overlayHost)
+}
 
 /** @param program path of a build of wireguard-go */
 export function wireguard(program: string): Contestant {

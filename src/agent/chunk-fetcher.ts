@@ -2,9 +2,11 @@ import { setMaxListeners } from 'node:events'
 import type { Hash, NodeId } from '../core/model/ids.ts'
 import type { ChunkExchange } from '../core/ports.ts'
 import { counted } from '../core/status/phrases.ts'
+import { chunksAheadMax } from '../core/model/limits.ts'
 import type { Time } from '../system/time.ts'
 import { ahead } from '../system/ahead.ts'
 import { chunksOf } from '../system/chunk-index.ts'
+import { RequestDepth } from './request-depth.ts'
 
 /**
  * How long to wait for the followed peer if it does not have the next chunk yet. Nodes start seconds apart, and
@@ -26,9 +28,6 @@ const paces = { spreading: { pauseMs: 200, stallMs: 60_000 }, stored: { pauseMs:
 
 /** How often a peer with this answer is asked for a stored chunk. A slow disk also answers `absent`. */
 const roundsMax = { absent: 2, silent: 4, busy: Number.POSITIVE_INFINITY }
-
-/** How many chunks of a stream are requested or buffered at a time. */
-const aheadMax = 16
 
 type Answer = Uint8Array | 'absent' | 'busy' | 'silent'
 
@@ -53,10 +52,14 @@ export class ChunkFetcher {
   readonly #backoffUntil = new Map<NodeId, number>()
   /** The followed peer, and its deadline for the next chunk. */
   #followed: { readonly id: NodeId; readonly until: number } | undefined
+  readonly #depth: RequestDepth
+  #receivedAt = Number.NEGATIVE_INFINITY
+  #comparedAt = Number.NEGATIVE_INFINITY
 
   constructor(init: ChunkFetcherInit, kind: 'spreading' | 'stored' = 'spreading') {
     this.#kind = kind
     this.#init = init
+    this.#depth = new RequestDepth(init.time, kind === 'spreading' ? 8 : 2)
   }
 
   /** Fetches a chunk. Rejects with a readable reason if no peer sends it in time, or if the signal is aborted. */
@@ -77,7 +80,6 @@ export class ChunkFetcher {
   ): AsyncGenerator<Uint8Array> {
     const ended = new AbortController()
     const either = AbortSignal.any([signal, ended.signal])
-    setMaxListeners(0, either)
     const get = async (chunk: Hash): Promise<Uint8Array> => {
       either.throwIfAborted()
       const bytes = (await this.#init.origin?.(chunk)) ?? (await this.download(chunk, either))
@@ -85,7 +87,7 @@ export class ChunkFetcher {
       return bytes
     }
     try {
-      yield* ahead(aheadMax, get)(chunks)
+      yield* ahead(chunksAheadMax, get)(chunks)
     } finally {
       ended.abort()
     }
@@ -110,7 +112,12 @@ export class ChunkFetcher {
   }
 
   /** Without the cache. Undefined if no peer sends it in time. */
-  async download(chunk: Hash, signal: AbortSignal): Promise<Uint8Array | undefined> {
+  download(chunk: Hash, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    setMaxListeners(0, signal)
+    return this.#depth.run(() => this.#download(chunk, signal))
+  }
+
+  async #download(chunk: Hash, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const { time } = this.#init
     const { pauseMs, stallMs } = paces[this.#kind]
     const isSpreading = this.#kind === 'spreading'
@@ -149,8 +156,12 @@ export class ChunkFetcher {
   async #requestWithFallback(source: NodeId, chunk: Hash, signal: AbortSignal): Promise<Answer> {
     const { time } = this.#init
     const answered = new AbortController()
-    const answer = this.#request(source, chunk, signal).finally(() => answered.abort())
+    const answer = this.#request(source, chunk, signal).finally(() => answered.abort('answered'))
     await time.sleep(slowMs, answered.signal)
+    if (answered.signal.aborted) return answer
+    // While chunks arrive, this node's own link may be the slow one, and every duplicate would make it slower.
+    if (time.now() < Math.min(this.#receivedAt + slowMs, this.#comparedAt + skipMs)) return answer
+    this.#comparedAt = time.now()
     for (const other of this.#candidates()) {
       if (answered.signal.aborted) break
       const found = other === source ? 'absent' : await this.#request(other, chunk, signal)
@@ -168,7 +179,9 @@ export class ChunkFetcher {
   async #request(source: NodeId, chunk: Hash, signal: AbortSignal): Promise<Answer> {
     try {
       const answer = await this.#init.chunks.fetch(source, chunk, signal)
-      if (typeof answer !== 'string' && !this.#isBackedOff(source)) this.#follow(source)
+      if (typeof answer === 'string') return answer
+      this.#receivedAt = this.#init.time.now()
+      if (!this.#isBackedOff(source)) this.#follow(source)
       return answer
     } catch {
       return 'silent'

@@ -281,6 +281,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         ...networkInit,
         keysOf: (secret) => networkInit.keysOf(subnetwork.linkSecret(secret)),
         announce: config.listen.announce,
+        transferBytesPerSecond: config.transferBytesPerSecond,
         relaying: {
           relayKey,
           relays,

@@ -68,7 +68,9 @@ export async function createInstallations({
       say,
     }),
     readChunk: async (chunk) =>
-      (await config.readChunk(chunk)) ?? (await chunkSource.read(chunk)) ?? imageSets.read(chunk),
+      (await chunkSource.read(chunk).catch(() => undefined)) ??
+      (await config.readChunk(chunk)) ??
+      imageSets.read(chunk),
     imageSets,
     running: () => runningOn(root, installer),
   }

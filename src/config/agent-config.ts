@@ -52,6 +52,8 @@ export interface AgentConfig {
   }
   /** Whether this node relays for others, and how much for each sender. */
   readonly relay: { readonly enabled: boolean; readonly bytesPerSecond: number }
+  /** Left out: transfers between nodes have no cap. */
+  readonly transferBytesPerSecond?: number
   /** `mtu` undefined: derived from the underlying links. */
   readonly overlay: { readonly mtu: number | undefined }
   readonly k3s: K3sConfig

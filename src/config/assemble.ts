@@ -18,7 +18,7 @@ import { checkNetworks } from './networks.ts'
 import { peerMultiaddr } from './peers.ts'
 import { readPublicDht } from './public-dht.ts'
 import { readMetrics } from './metrics.ts'
-import { readAnnounced, readRelaying, readRelays } from './relays.ts'
+import { readAnnounced, readRelaying, readRelays, readTransferRate } from './relays.ts'
 import { durationMs } from './schema/fields.ts'
 import type { Variables } from './schema/fields.ts'
 import { timerFields } from './schema/muster.ts'
@@ -86,6 +86,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     discovery: readDiscovery(own, kairos, listen.port, statements),
     listen,
     relay: readRelaying(own, statements),
+    ...readTransferRate(own, statements),
     overlay: { mtu: own.overlay?.mtu },
     k3s: {
       enabled:

@@ -10,6 +10,9 @@ import type { Statements } from './statements.ts'
 /** A node's record has room for 16 addresses, and those of its interfaces need some. */
 const announcedMax = 4
 
+/** At a lower rate, the configuration that raises it would hardly arrive. */
+const transferBytesPerSecondMin = 12_500
+
 const rate = /^([1-9]\d{0,5}) ?([kMG])bit(?:\/s)?$/
 const bitsPerUnit: Readonly<Record<string, number>> = { k: 1e3, M: 1e6, G: 1e9 }
 
@@ -25,6 +28,22 @@ export function readRelaying({ relay }: MusterBlock, statements: Statements): Ag
   if (bytesPerSecond === undefined)
     statements.error('muster.relay.rate', 'is not a rate', 'Use `500kbit`, `250Mbit` or `1Gbit`.')
   return { enabled: relay?.enabled ?? true, bytesPerSecond: bytesPerSecond ?? 0 }
+}
+
+/** Reads `muster.transfer.rate`. */
+export function readTransferRate(
+  { transfer }: MusterBlock,
+  statements: Statements,
+): Pick<AgentConfig, 'transferBytesPerSecond'> {
+  if (transfer?.rate === undefined) return {}
+  const transferBytesPerSecond = bytesPerSecondOf(transfer.rate) ?? 0
+  if (transferBytesPerSecond < transferBytesPerSecondMin)
+    statements.error(
+      'muster.transfer.rate',
+      'is not a rate of at least 100kbit',
+      'Use `500kbit`, `250Mbit` or `1Gbit`.',
+    )
+  return { transferBytesPerSecond }
 }
 
 /** Reads `muster.discovery.relays`. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { NodeId } from '../core/model/ids.ts'
+import { chunkBytesMax } from '../core/model/limits.ts'
 import type { ChunkExchange } from '../core/ports.ts'
 import { sha256 } from '../system/sha256.ts'
 import type { PortCase } from './port-case.ts'
@@ -47,6 +48,18 @@ export const chunkExchangeSuite: readonly PortCase<ChunkExchangeHarness>[] = [
       for (const [index, answer] of answers.entries()) same(answer, all[index]!)
       assert.equal(await b.chunks.fetch(a.id, sha256(content('five')), signal), 'absent')
       same(await b.chunks.fetch(a.id, sha256(all[3]!), signal), all[3]!)
+    },
+  },
+  {
+    name: 'carries several chunks of the largest size in both directions',
+    async run(harness) {
+      const [a, b] = (await harness.start(2, 0)) as [ChunkMachine, ChunkMachine]
+      const all = ['one', 'two', 'three'].map((text) => Buffer.alloc(chunkBytesMax, text))
+      const copy = (from: ChunkMachine, to: ChunkMachine): Promise<void>[] => {
+        serve(from, ...all)
+        return all.map(async (bytes) => same(await to.chunks.fetch(from.id, sha256(bytes), signal), bytes))
+      }
+      await Promise.all([...copy(a, b), ...copy(b, a)])
     },
   },
   {

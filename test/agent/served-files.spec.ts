@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { afterAll, describe, expect, it } from 'vitest'
 import { ChunkFetcher } from '../../src/agent/chunk-fetcher.ts'
 import { fileChunkBytes } from '../../src/system/chunk-index.ts'
@@ -30,7 +31,7 @@ async function digestOf(id: string): Promise<string> {
     'stored',
   )
   const parts = fetcher.file(id, new AbortController().signal, (detail) => new Error(detail))
-  return sha256(Buffer.concat(await Array.fromAsync(parts)))
+  return sha256(await buffer(parts))
 }
 
 describe('a served file', () => {

@@ -18,9 +18,11 @@ describe('settings for relays', () => {
 
   it('take names, addresses and ports', () => {
     const { config } = read(`{
+      transfer: { rate: 2Mbit },
       relay: { enabled: false, rate: 8kbit },
       listen: { port: 5000, announce: [a.example.org, "203.0.113.7:14710"] },
       discovery: { relays: [r.example.org, "[2001:db8::1]:8443"] } }`)
+    expect(config?.transferBytesPerSecond).toBe(250_000)
     expect(config?.relay).toEqual({ enabled: false, bytesPerSecond: 1_000 })
     expect(config?.listen.announce).toEqual(['/dns/a.example.org/tcp/5000', '/ip4/203.0.113.7/tcp/14710'])
     expect(config?.discovery.relays).toEqual([
@@ -30,6 +32,8 @@ describe('settings for relays', () => {
   })
 
   it.each([
+    ['{ transfer: { rate: 5MB } }', 'is not a rate'],
+    ['{ transfer: { rate: 99kbit } }', 'at least 100kbit'],
     ['{ relay: { rate: fast } }', 'is not a rate'],
     ['{ discovery: { relays: ["https://r.example.org"] } }', 'is not a valid address'],
     ['{ listen: { announce: ["fe80::1%eth0"] } }', 'is not a valid address'],

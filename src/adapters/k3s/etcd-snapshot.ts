@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { sendRequest } from '../../system/http.ts'
 
 /** etcd sends a part every few milliseconds, even from a slow disk. */
@@ -6,13 +5,6 @@ const silence = { ms: 60_000, message: 'etcd stopped sending its snapshot' }
 
 /** etcd's parts have 32 KiB. */
 const lineLengthMax: number = 8 * 1_024 * 1_024
-
-/** After each burst of work, the reader rests this many times as long, so that the API keeps its processors. */
-const restFactor = 3
-const burstMs = 4
-
-/** A large snapshot rests no more than this in all: a single server has a minute for each backup. */
-const restMsMax = 30_000
 
 export interface SnapshotRequest {
   readonly url: string
@@ -34,7 +26,6 @@ export async function* streamSnapshot(options: SnapshotRequest): AsyncGenerator<
   try {
     if (response.statusCode !== 200)
       throw new Error(`etcd refused a snapshot with status ${response.statusCode}`)
-    const pause = pacer()
     let rest = ''
     for await (const part of response.setEncoding('latin1') as AsyncIterable<string>) {
       const lines = part.split('\n')
@@ -42,24 +33,10 @@ export async function* streamSnapshot(options: SnapshotRequest): AsyncGenerator<
       rest = lines.pop() ?? ''
       if (rest.length > lineLengthMax) throw new Error('etcd sent something other than a snapshot')
       for (const line of lines) yield partOf(line)
-      await pause()
     }
     if (rest !== '') yield partOf(rest)
   } finally {
     response.destroy()
-  }
-}
-
-function pacer(): () => Promise<void> {
-  let burstFrom = performance.now()
-  let restedMs = 0
-  return async () => {
-    const workedMs = performance.now() - burstFrom
-    if (workedMs < burstMs || restedMs >= restMsMax) return
-    const ms = Math.min(workedMs * restFactor, 1_000)
-    restedMs += ms
-    await sleep(ms)
-    burstFrom = performance.now()
   }
 }
 

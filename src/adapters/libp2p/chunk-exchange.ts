@@ -1,19 +1,25 @@
 import type { Stream } from '@libp2p/interface'
 import type { Hash, NodeId } from '../../core/model/ids.ts'
 import type { ChunkExchange } from '../../core/ports.ts'
-import { sha256 } from '../../system/sha256.ts'
+import { noteBulkBytes } from '../../system/bulk-heap.ts'
+import { sha256InPool } from '../../system/sha256.ts'
 import type { Answer } from './chunk-frames.ts'
 import { ChunkFrames, chunksProtocol } from './chunk-frames.ts'
 import { ChunkRateLimit } from './chunk-rate-limit.ts'
 import type { ReadChunk } from './chunk-server.ts'
 import { ChunkServer } from './chunk-server.ts'
 import { type MemberGater, MemberProtocol } from './member-protocol.ts'
+import { widenWindow } from './paced-writer.ts'
 import type { ChunkLimits } from './settings.ts'
+
+/** A peer that sends less at a time counts as silent. The lowest cap sends 625 bytes. */
+const progressBytesMin = 512
 
 /** What `Libp2pChunks` needs. */
 export interface ChunkExchangeInit {
   readonly limits: ChunkLimits
   readonly gater: MemberGater
+  readonly bytesPerSecond: number | undefined
 }
 
 /** Port `ChunkExchange` on the connections that the network keeps. */
@@ -26,8 +32,8 @@ export class Libp2pChunks extends MemberProtocol implements ChunkExchange {
   constructor(init: ChunkExchangeInit) {
     super(init.gater, chunksProtocol, { maxInboundStreams: 2 })
     this.#init = init
-    this.#rateLimit = new ChunkRateLimit(init.limits.bytesPerSecond)
-    this.#server = new ChunkServer(init.limits, this.#rateLimit)
+    this.#rateLimit = new ChunkRateLimit(init.bytesPerSecond)
+    this.#server = new ChunkServer(init.limits, new ChunkRateLimit(init.bytesPerSecond))
   }
 
   protected answer(stream: Stream, peer: NodeId, isAllowed: () => boolean): Promise<void> {
@@ -40,14 +46,20 @@ export class Libp2pChunks extends MemberProtocol implements ChunkExchange {
 
   async fetch(from: NodeId, chunk: Hash, signal: AbortSignal): Promise<Answer> {
     signal.throwIfAborted()
-    const answer = await unlessAborted(this.#request(from, chunk), signal)
+    const answer = await unlessAborted(this.#requestWithinRate(from, chunk), signal)
     if (typeof answer === 'string') return answer
-    // This delays the next request.
-    await this.#rateLimit.take(answer.byteLength)
-    if (sha256(answer) === chunk) return answer
+    noteBulkBytes(answer.byteLength)
+    if ((await sha256InPool(answer)) === chunk) return answer
     const fault = new Error(`${from} sent a chunk that does not match its hash`)
     void this.#streams.get(from)?.then((stream) => stream.end(fault))
     throw fault
+  }
+
+  /** Holding an answer back delays the caller's next request. */
+  async #requestWithinRate(from: NodeId, chunk: Hash): Promise<Answer> {
+    const answer = await this.#request(from, chunk)
+    if (typeof answer !== 'string') await this.#rateLimit.take(answer.byteLength)
+    return answer
   }
 
   async #request(from: NodeId, chunk: Hash): Promise<Answer> {
@@ -90,7 +102,7 @@ async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
 /** What `ChunkStream` needs. */
 export interface ChunkStreamInit {
   readonly stream: Stream
-  /** How long the peer may take for its next response. */
+  /** How long the peer may be silent while a response is due. */
   readonly responseTimeoutMs: number
   readonly onEnd: () => void
 }
@@ -106,6 +118,12 @@ class ChunkStream {
   constructor(init: ChunkStreamInit) {
     this.#init = init
     this.#frames = new ChunkFrames(init.stream)
+    widenWindow(init.stream)
+    // On a slow link, a single chunk can take longer than the timeout.
+    init.stream.addEventListener(
+      'message',
+      ({ data }) => data.byteLength >= progressBytesMin && this.#timeout?.refresh(),
+    )
     void this.#readAll()
   }
 

@@ -1,4 +1,4 @@
-import { once } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { byteStream } from '@libp2p/utils'
 import { CodecError } from '../../core/model/codec.ts'
@@ -18,32 +18,34 @@ const headBytes = 5
 
 export type Answer = Uint8Array | 'absent' | 'busy'
 
+export function encodeAnswer(answer: Answer): Uint8Array {
+  const chunk = typeof answer === 'string' ? new Uint8Array(0) : answer
+  const head = Buffer.alloc(headBytes)
+  head.writeUInt8(answerKinds.indexOf(typeof answer === 'string' ? answer : 'chunk'))
+  head.writeUInt32BE(chunk.byteLength, 1)
+  return Buffer.concat([head, chunk])
+}
+
 /** One end of a stream of chunks. */
 export class ChunkFrames {
   readonly #stream: Stream
   readonly #bytes: ReturnType<typeof byteStream<Stream>>
+  readonly #unsent: Hash[] = []
 
   constructor(stream: Stream) {
     this.#stream = stream
     this.#bytes = byteStream(stream, { maxBufferSize: 2 * chunkBytesMax })
   }
 
+  /** The requests of one turn of the event loop share a packet. */
   async request(chunk: Hash): Promise<void> {
-    await this.#bytes.write(Buffer.from(chunk, 'hex'))
+    if (this.#unsent.push(chunk) > 1) return
+    await setImmediate()
+    this.#stream.send(Buffer.from(this.#unsent.splice(0).join(''), 'hex'))
   }
 
   async readRequest(): Promise<Hash> {
     return Buffer.from(await this.#read(digestBytes)).toString('hex')
-  }
-
-  /** Resolves when the peer has read the response, or the stream has ended. */
-  async answer(answer: Answer): Promise<void> {
-    const chunk = typeof answer === 'string' ? new Uint8Array(0) : answer
-    const head = Buffer.alloc(headBytes)
-    head.writeUInt8(answerKinds.indexOf(typeof answer === 'string' ? answer : 'chunk'))
-    head.writeUInt32BE(chunk.byteLength, 1)
-    await this.#bytes.write(Buffer.concat([head, chunk]))
-    if (this.#stream.writeBufferLength > 0) await once(this.#stream, 'idle')
   }
 
   /** Throws a `CodecError` for anything else. */

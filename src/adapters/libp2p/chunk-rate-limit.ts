@@ -1,33 +1,29 @@
-import { performance } from 'node:perf_hooks'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { realTime, type Time } from '../../system/time.ts'
 
-/** Event loop utilisation, from any cause, at which chunk transfers slow to a trickle. */
-const busyShareMax = 0.4
+/** Unused time that may be made up for, since timers fire late. */
+const burstMs = 50
 
-/** The fraction of the rate that remains then. */
-const trickleShare = 1 / 16
-
-/**
- * Rate-limits chunk transfers, both directions together. The same process forwards overlay packets, including etcd's,
- * so the rate is capped and drops automatically when the process is busy.
- */
+/** The owner's cap on one direction of all chunk transfers. */
 export class ChunkRateLimit {
-  readonly #bytesPerSecond: number
-  #freeAt = 0
-  #before = performance.eventLoopUtilization()
+  /** The most to send at a time, so that every peer soon has its turn. */
+  readonly burstBytes: number
+  readonly #bytesPerMs: number
+  readonly #time: Pick<Time, 'now' | 'sleep'>
+  #paidAt = 0
 
-  constructor(bytesPerSecond: number) {
-    this.#bytesPerSecond = bytesPerSecond
+  constructor(
+    bytesPerSecond: number = Number.POSITIVE_INFINITY,
+    time: Pick<Time, 'now' | 'sleep'> = realTime,
+  ) {
+    this.#time = time
+    this.#bytesPerMs = bytesPerSecond / 1_000
+    this.burstBytes = Math.ceil(burstMs * this.#bytesPerMs)
   }
 
-  /** Resolves when a chunk of this size may be sent or received. */
+  /** Resolves when the rate covers these bytes. */
   async take(bytes: number): Promise<void> {
-    const { utilization } = performance.eventLoopUtilization(this.#before)
-    this.#before = performance.eventLoopUtilization()
-    const share = Math.max(trickleShare, 1 - utilization / busyShareMax)
-    const now = performance.now()
-    const beginAt = Math.max(now, this.#freeAt)
-    this.#freeAt = beginAt + (bytes / (share * this.#bytesPerSecond)) * 1_000
-    if (beginAt > now) await sleep(beginAt - now)
+    const now = this.#time.now()
+    this.#paidAt = Math.max(now - burstMs, this.#paidAt) + bytes / this.#bytesPerMs
+    if (this.#paidAt > now) await this.#time.sleep(this.#paidAt - now)
   }
 }

@@ -1,12 +1,14 @@
 import type { Stream } from '@libp2p/interface'
 import type { Hash, NodeId } from '../../core/model/ids.ts'
+import { noteBulkBytes } from '../../system/bulk-heap.ts'
 import type { Answer } from './chunk-frames.ts'
-import { ChunkFrames } from './chunk-frames.ts'
+import { ChunkFrames, encodeAnswer } from './chunk-frames.ts'
 import type { ChunkRateLimit } from './chunk-rate-limit.ts'
+import { PacedWriter } from './paced-writer.ts'
 import type { ChunkLimits } from './settings.ts'
 
-/** Minimum cost of a request against the rate limit, since even a miss takes a lookup. */
-const requestBytes = 16 * 1_024
+/** Chunks that are read from the disk while an earlier one is sent. */
+const readAheadMax = 8
 
 /** Reads a chunk of this machine. */
 export type ReadChunk = (chunk: Hash) => Promise<Uint8Array | undefined>
@@ -31,37 +33,45 @@ export class ChunkServer {
   /** Answers requests in order until the stream ends. `isAllowed`: whether the peer is still a member. */
   async answer(stream: Stream, peer: NodeId, isAllowed: () => boolean): Promise<void> {
     const frames = new ChunkFrames(stream)
+    const writer = new PacedWriter(stream, this.#rateLimit, this.#limits.responseTimeoutMs)
+    const abort = (error: unknown): void =>
+      stream.abort(error instanceof Error ? error : new Error(String(error)))
     let { waitMs } = this.#limits
+    const respond = async (
+      reading: ReturnType<ReadChunk> | 'busy',
+      previous?: Promise<void>,
+    ): Promise<void> => {
+      await previous
+      const answer = reading === 'busy' ? reading : await this.#awaitChunk(peer, reading, waitMs)
+      // After a miss, the pipelined requests behind it will probably miss too. Wait just long enough for the disk.
+      waitMs = this.#limits.waitMs / (answer === 'absent' ? 10 : 1)
+      await writer.write(encodeAnswer(answer))
+    }
+    const responses: Promise<void>[] = []
     try {
-      for (;;) {
+      while (stream.status === 'open') {
         const chunk = await frames.readRequest()
         if (!isAllowed()) throw new Error('chunks are only served to cluster members')
-        const answer = await this.#find(peer, chunk, waitMs)
-        // After a miss, the pipelined requests behind it will probably miss too. Wait just long enough for the disk.
-        waitMs = this.#limits.waitMs / (answer === 'absent' ? 10 : 1)
-        await this.#rateLimit.take(Math.max(requestBytes, answer.length))
-        const timeout = setTimeout(
-          () => stream.abort(new Error('the peer is not reading the response')),
-          this.#limits.responseTimeoutMs,
-        )
-        await frames.answer(answer).finally(() => clearTimeout(timeout))
+        const reading = this.#hasSlot(peer) ? this.#read(chunk).catch(() => undefined) : 'busy'
+        responses.push(respond(reading, responses.at(-1)).catch(abort))
+        if (responses.length > readAheadMax) await responses.shift()
       }
     } catch (error) {
-      stream.abort(error instanceof Error ? error : new Error(String(error)))
+      abort(error)
     }
   }
 
-  async #find(peer: NodeId, chunk: Hash, waitMs: number): Promise<Answer> {
-    if (!this.#hasSlot(peer)) return 'busy'
+  async #awaitChunk(peer: NodeId, reading: ReturnType<ReadChunk>, waitMs: number): Promise<Answer> {
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<undefined>((resolve) => {
       timer = setTimeout(() => resolve(undefined), waitMs)
     })
-    const found = await Promise.race([this.#read(chunk).catch(() => undefined), late])
+    const found = await Promise.race([reading, late])
     clearTimeout(timer)
     if (found === undefined) return 'absent'
     if (!this.#hasSlot(peer)) return 'busy'
     this.#clients.set(peer, performance.now())
+    noteBulkBytes(found.byteLength)
     return found
   }
 

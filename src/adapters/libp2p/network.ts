@@ -139,7 +139,11 @@ class Libp2pNetwork implements Network, NetworkHooks {
     this.#limits = { ...defaultLimits, ...init.limits }
     this.#own = new OwnLinks(init)
     this.#gater = new ConnectionGater(init)
-    this.chunks = new Libp2pChunks({ limits: this.#limits.chunks, gater: this.#gater })
+    this.chunks = new Libp2pChunks({
+      limits: this.#limits.chunks,
+      gater: this.#gater,
+      bytesPerSecond: init.transferBytesPerSecond,
+    })
     this.clocks = new Libp2pClocks(this.#gater)
     this.site = new Libp2pSite(this.#gater)
     this.recoveryKeys = new Libp2pSite(this.#gater, recoveryKeysProtocol)

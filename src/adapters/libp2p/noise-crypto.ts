@@ -61,21 +61,39 @@ export const noiseCrypto: ICryptoInterface = {
   chaCha20Poly1305Encrypt: (plaintext, nonce, additional, key) => {
     const sealer = createCipheriv(cipher, secretOf(key), nonce, { authTagLength: tagBytes })
     sealer.setAAD(additional, { plaintextLength: plaintext.byteLength })
-    const sealed = sealer.update(plaintext.subarray())
+    const sealed = partsOf(plaintext, plaintext.byteLength).map((part) => sealer.update(part))
     sealer.final()
-    return Buffer.concat([sealed, sealer.getAuthTag()])
+    return joinedLike(plaintext, [...sealed, sealer.getAuthTag()])
   },
 
   chaCha20Poly1305Decrypt: (ciphertext, nonce, additional, key) => {
-    const bytes = ciphertext.subarray()
-    const end = bytes.length - tagBytes
+    const end = ciphertext.byteLength - tagBytes
     const opener = createDecipheriv(cipher, secretOf(key), nonce, { authTagLength: tagBytes })
     opener.setAAD(additional, { plaintextLength: end })
-    opener.setAuthTag(bytes.subarray(end))
-    const opened = opener.update(bytes.subarray(0, end))
+    opener.setAuthTag(ciphertext.subarray(end))
+    const opened = partsOf(ciphertext, end).map((part) => opener.update(part))
     opener.final()
-    return opened
+    return joinedLike(ciphertext, opened)
   },
+}
+
+type Bytes = Parameters<ICryptoInterface['hashSHA256']>[0]
+
+/** Up to this size, a copy costs less than another call of the cipher. */
+const copiedBytesMax = 4_096
+
+function partsOf(bytes: Bytes, end: number): readonly Uint8Array[] {
+  return bytes instanceof Uint8Array || end <= copiedBytesMax
+    ? [bytes.subarray(0, end)]
+    : [...bytes.sublist(0, end)]
+}
+
+function joinedLike(input: Bytes, parts: Uint8Array[]): Bytes {
+  if (parts.length === 1) return parts[0]!
+  if (input instanceof Uint8Array || input.byteLength <= copiedBytesMax) return Buffer.concat(parts)
+  const list = input.sublist(0, 0)
+  list.appendAll(parts)
+  return list
 }
 
 /** Key objects by the array that Noise passes each time: Node throws and catches two errors per cipher of raw bytes. */

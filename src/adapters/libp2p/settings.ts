@@ -35,15 +35,13 @@ export interface NetworkComponents {
 
 /** Limits on chunk transfers: every node also has etcd, the overlay and pods to serve. */
 export interface ChunkLimits {
-  /** Bytes per second, sent and received together. */
-  readonly bytesPerSecond: number
   /** How many peers are served concurrently. The others get the same chunks from these. */
   readonly clientsMax: number
   /** How long a peer keeps its slot after its last chunk. */
   readonly slotHoldMs: number
   /** How long a request waits for a chunk that this node is still downloading. */
   readonly waitMs: number
-  /** How long a peer may take to send or read a response. */
+  /** How long a peer may stall while it sends or reads a response. */
   readonly responseTimeoutMs: number
 }
 
@@ -163,7 +161,6 @@ export const defaultLimits: NetworkLimits = {
   dialBackIntervalMs: 300_000,
   spareAfterMs: 60_000,
   chunks: {
-    bytesPerSecond: 8 * 1_024 * 1_024,
     clientsMax: 4,
     slotHoldMs: 2_000,
     waitMs: 1_000,
@@ -208,6 +205,8 @@ export interface NetworkInit {
   readonly announce?: readonly string[]
   /** Left out: this node relays for nobody, and uses only members as relays. */
   readonly relaying?: RelayingInit
+  /** Cap on chunk transfers, in each direction. */
+  readonly transferBytesPerSecond?: number | undefined
   readonly limits?: Partial<NetworkLimits>
 }
 

@@ -42,7 +42,7 @@ an action fails, the failure is reported and recorded, the remaining actions sti
   {
     path: ['machine', 'write-release'],
     summary: 'Write the image of a rollout to the spare slot',
-    description: `Started by the agent, which sends it the data to write. Writes are throttled so that they do not slow down k3s.
+    description: `Started by the agent, which sends it the data to write. It pauses when the disk is slow, to spare etcd.
 To upgrade a machine yourself, use \`muster upgrade\`.`,
     flags: rootFlag,
     examples: ['muster machine write-release'],

@@ -104,6 +104,7 @@ export interface MusterBlock {
       }
     | undefined
   relay?: { enabled?: boolean | undefined; rate?: string | undefined } | undefined
+  transfer?: { rate?: string | undefined } | undefined
   overlay?: { mtu?: number | undefined } | undefined
   k3s?: OwnK3sBlock | undefined
   backup?: BackupBlock | undefined
@@ -373,6 +374,17 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
       })
       .optional()
       .describe('How this node relays for others. It cannot read what it relays.'),
+    transfer: z
+      .strictObject({
+        rate: z
+          .string()
+          .optional()
+          .describe(
+            'Limit for a metered link, in `kbit`, `Mbit` or `Gbit` per second. It applies to each direction, for all peers together. Default: none.',
+          ),
+      })
+      .optional()
+      .describe('How releases and backups travel between nodes. They always yield to other traffic.'),
     overlay: z
       .strictObject({
         mtu: whole(

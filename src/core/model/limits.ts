@@ -14,6 +14,9 @@ export const messageBytesMax: number = 2 * 1_024 * 1_024
  */
 export const chunkBytesMax: number = 2 * 1_024 * 1_024
 
+/** Chunks that one transfer requests or buffers ahead of its reader: a few megabytes, which fill a long link. */
+export const chunksAheadMax = 32
+
 /** Voters per plan generation. More would add latency, not safety. */
 export const votersMax = 7
 

@@ -99,7 +99,7 @@ export function findSlot(
   const table = decodeGpt(read(header.offset, header.bytes), read(entries.offset, entries.bytes), 1)
   for (const { name, firstLba, lastLba } of table?.partitions ?? []) {
     if (name !== partitionNames.slotA && name !== partitionNames.slotB) continue
-    const content = read(firstLba * sectorBytes, (lastLba - firstLba + 1) * sectorBytes)
+    const content = read(firstLba * sectorBytes, Math.min(mebibyte, (lastLba - firstLba + 1) * sectorBytes))
     if (verifiesFully(content, image)) return { partition: name, content }
   }
   return undefined

@@ -82,7 +82,7 @@ class FileDiskTarget implements DiskTarget {
 
   read(offset: number, bytes: number): Promise<Uint8Array> {
     return guarded(this.path, async () => {
-      const buffer = Buffer.alloc(bytes)
+      const buffer = Buffer.allocUnsafeSlow(bytes)
       let at = 0
       while (at < bytes) {
         const { bytesRead } = await this.#file.read(buffer, at, bytes - at, offset + at)

@@ -7,11 +7,13 @@ import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
 import { messageOf } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
+import { keepHeapSmall } from '../../system/small-heap.ts'
+import { realTime } from '../../system/time.ts'
 import { configPaths, systemPaths } from '../model/layout.ts'
 import { createChunkStore } from '../releases/machine-chunks.ts'
 import type { ChunkStore } from '../releases/chunk-store.ts'
 import { stageAirgap } from './stage-airgap.ts'
-import { throttledDisk } from './throttled-disk.ts'
+import { yieldingDisk } from './yielding-disk.ts'
 import { inspectMachine } from './inspect.ts'
 import type { OpenedMachine } from './machine-facts.ts'
 import { architectureOfMachine, openInstalled, readRelease } from './machine-facts.ts'
@@ -20,6 +22,7 @@ import { writeRelease } from './write-release.ts'
 
 /** The process that writes images for the agent of this machine. */
 export async function runReleaseWriter(root: string): Promise<void> {
+  keepHeapSmall()
   setPriority(constants.priority.PRIORITY_LOW)
   // Drop the OOM protection inherited from the agent: this work is the cheapest to redo.
   await writeFile('/proc/self/oom_score_adj', '500').catch(() => undefined)
@@ -34,7 +37,7 @@ async function writeOnMachine(
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
   const opened = await openInstalled(installer, root, 'write')
-  await using machine = closing({ ...opened, disk: throttledDisk(opened.disk) })
+  await using machine = closing({ ...opened, disk: yieldingDisk(opened.disk, realTime) })
   const chunks = await chunksOf(machine, root)
   await chunks.keepOnly([release.pieces])
   await writeRelease(machine, release, work, {

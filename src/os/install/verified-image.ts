@@ -78,8 +78,34 @@ export class VerifiedImage implements AsyncDisposable {
     this.#copies.set(file, copy)
     // Without a name, it does not outlive this process.
     await rm(path).catch(unwritable)
-    for await (const chunk of content) await copy.appendFile(chunk).catch(unwritable)
+    await appendAll(copy, content, unwritable)
   }
+}
+
+/** Writes in large batches, each while the next one arrives. */
+export async function appendAll(
+  file: FileHandle,
+  content: AsyncIterable<Uint8Array>,
+  onError?: (cause: unknown) => never,
+): Promise<void> {
+  const write = async (parts: readonly Uint8Array[], bytes: number): Promise<void> => {
+    const { bytesWritten } = await file.writev(parts)
+    if (bytesWritten < bytes) await file.appendFile(Buffer.concat(parts).subarray(bytesWritten))
+  }
+  const batch: Uint8Array[] = []
+  let batchBytes = 0
+  let writing = Promise.resolve()
+  for await (const part of content) {
+    batch.push(part)
+    batchBytes += part.byteLength
+    if (batchBytes < chunkBytesDefault) continue
+    await writing
+    writing = write(batch.splice(0), batchBytes).catch(onError)
+    writing.catch(() => undefined)
+    batchBytes = 0
+  }
+  await writing
+  await write(batch, batchBytes).catch(onError)
 }
 
 async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {

@@ -1,6 +1,7 @@
 import { pipe } from 'it-pipe'
 import type { Hash } from '../../core/model/ids.ts'
 import type { Release } from '../../core/model/rollout.ts'
+import { chunksAheadMax } from '../../core/model/limits.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { DiskRegion, ImageSource } from '../ports.ts'
 import { ahead } from '../../system/ahead.ts'
@@ -10,9 +11,6 @@ import type { Chunk, ChunkFile, ChunkList } from './chunk-list.ts'
 import { bytesOfFile, decodeChunkList } from './chunk-list.ts'
 import type { ChunkStore, ChunkStoreInit, ChunkWork } from './chunk-store.ts'
 import { isWritten, WrittenChunks } from './written-chunks.ts'
-
-/** How many chunks are requested concurrently: enough to keep a high-latency peer busy. */
-const fetchesMax = 8
 
 /** The files of a release that are in no slot have a few hundred bytes. `/config` has little room. */
 const keptBytesMax = 2 * 1_024 * 1_024
@@ -32,7 +30,7 @@ class MachineChunks implements ChunkStore {
   }
 
   async read(id: Hash): Promise<Uint8Array | undefined> {
-    return (await this.#kept.read(id)) ?? this.#written.read(id)
+    return (await this.#written.read(id)) ?? this.#kept.read(id)
   }
 
   async open(release: Release, work: ChunkWork): Promise<ImageSource> {
@@ -43,14 +41,19 @@ class MachineChunks implements ChunkStore {
     const name = `release ${release.version}`
     const unreadable = (detail: string): MusterError =>
       new MusterError('ERR_IMAGE_SOURCE', { source: name, detail })
-    const stream = (file: ChunkFile, part?: DiskRegion): AsyncIterable<Uint8Array> =>
-      pipe(
+    const stream = (file: ChunkFile, part?: DiskRegion): AsyncIterable<Uint8Array> => {
+      const readOwn = this.#written.reader()
+      // `fetch` has checked the chunk, and `openImage` checks these files against the signed manifest.
+      const get = async (id: Hash): Promise<Uint8Array> =>
+        isWritten(file.name) ? ((await readOwn(id)) ?? work.fetch(id)) : this.#get(id, work)
+      return pipe(
         partsOf(file, part),
-        ahead(fetchesMax, async ({ chunk, from, to }: ChunkPart) => {
+        ahead(chunksAheadMax, async ({ chunk, from, to }: ChunkPart) => {
           work.signal.throwIfAborted()
-          return (await this.#get(chunk.id, work)).subarray(from, to)
+          return (await get(chunk.id)).subarray(from, to)
         }),
       )
+    }
     return {
       name,
       async read(wanted, bytesMax) {

@@ -1,8 +1,9 @@
 import type { Hash } from '../../core/model/ids.ts'
 import { MusterError } from '../../errors/index.ts'
+import { sha256InPool } from '../../system/sha256.ts'
 import type { ImageSource } from '../ports.ts'
 import type { Chunk, ChunkList } from './chunk-list.ts'
-import { collect, idOf } from './offer.ts'
+import { collect } from './offer.ts'
 
 /** Chunks in one request: about 2 MiB. */
 const runMax = 32
@@ -46,7 +47,7 @@ export class SourceChunks {
     const reading = this.#ahead.get(id)!
     this.#ahead.delete(id)
     const bytes = await reading
-    if (idOf(bytes) === id) return bytes
+    if ((await sha256InPool(bytes)) === id) return bytes
     const { file, offset } = this.#places[index]!
     this.#ahead.clear()
     throw new MusterError('ERR_IMAGE_DAMAGED', {

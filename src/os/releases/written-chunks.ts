@@ -1,5 +1,6 @@
 import { pipe } from 'it-pipe'
 import type { Hash } from '../../core/model/ids.ts'
+import { sha256InPool } from '../../system/sha256.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { SlotName } from '../model/slots.ts'
 import { isInstalledEntry } from '../model/slots.ts'
@@ -14,6 +15,8 @@ import type { ChunkStoreInit } from './chunk-store.ts'
 
 /** What is read at once when a slot is cut. */
 const scanBytes = 1_024 * 1_024
+
+const missesMax = 64
 
 const blockBytes = 4_096
 
@@ -47,9 +50,33 @@ export class WrittenChunks {
   }
 
   async read(id: Hash): Promise<Uint8Array | undefined> {
-    for (const spot of (await this.#spots()).get(id) ?? []) {
-      for await (const bytes of this.#readSpot(spot)) if (idOf(bytes) === id) return bytes
+    const known = await this.#index?.spots
+    const bytes = await this.#readAny(id, known?.get(id))
+    if (bytes !== undefined) return bytes
+    const current = await this.#spots()
+    return current === known ? undefined : this.#readAny(id, current.get(id))
+  }
+
+  /**
+   * Reads the chunks of one file of a release in order. A chunk whose only location is its destination is there only if an
+   * earlier download got that far. So after a run of misses, only a sample of those is tried.
+   */
+  reader(): (id: Hash) => Promise<Uint8Array | undefined> {
+    let index: Index['spots'] | undefined
+    let misses = 0
+    return async (id) => {
+      const spots = (await (index ??= this.#spots())).get(id)
+      if (spots?.length !== 1) return this.#readAny(id, spots)
+      if (misses >= missesMax && ++misses % missesMax !== 0) return undefined
+      const bytes = await this.#readAny(id, spots)
+      misses = bytes === undefined ? misses + 1 : 0
+      return bytes
     }
+  }
+
+  async #readAny(id: Hash, spots: readonly ChunkLocation[] = []): Promise<Uint8Array | undefined> {
+    for (const spot of spots)
+      for await (const bytes of this.#readSpot(spot)) if ((await sha256InPool(bytes)) === id) return bytes
     return undefined
   }
 

@@ -47,14 +47,14 @@ export async function etcdValue(lab: Lab, host: string, key: string): Promise<st
 export async function etcdStatus(
   lab: Lab,
   host: string,
-): Promise<{ readonly memberId: string; readonly isLeader: boolean } | undefined> {
+): Promise<{ readonly memberId: string; readonly isLeader: boolean; readonly term: number } | undefined> {
   const { code, stdout } = await post(lab, host, 'maintenance/status', {})
   if (code !== 0) return undefined
   const { header, leader } = JSON.parse(stdout) as {
-    readonly header: { readonly member_id: string }
+    readonly header: { readonly member_id: string; readonly raft_term: string }
     readonly leader?: string
   }
-  return { memberId: header.member_id, isLeader: leader === header.member_id }
+  return { memberId: header.member_id, isLeader: leader === header.member_id, term: Number(header.raft_term) }
 }
 
 /** Makes a member the leader, through the host that leads now. Returns whether etcd did it. */

@@ -10,6 +10,7 @@ import type {
   ReleasesRequest,
 } from '../../../api/resources.ts'
 import { apiVersion } from '../../../api/resources.ts'
+import { noteBulkBytes } from '../../../system/bulk-heap.ts'
 import { sha256 } from '../../../system/sha256.ts'
 import type { Time } from '../../../system/time.ts'
 import { streamLines } from '../../api/respond.ts'
@@ -67,6 +68,7 @@ export class Intake {
         throw (pullError ??= error)
       })
       if (bytes === undefined) throw (pullError ??= damagedChunk(chunk, 'the image in the registry lacks it'))
+      noteBulkBytes(bytes.byteLength)
       return bytes
     }
     try {
@@ -96,6 +98,7 @@ export class Intake {
     if (request === undefined) throw usage(`chunk ${chunk} was not requested`)
     if (sha256(bytes) !== chunk) throw damagedChunk(chunk, 'its digest does not match')
     this.#requested.delete(chunk)
+    noteBulkBytes(bytes.byteLength)
     request.resolve(bytes)
   }
 

@@ -238,6 +238,8 @@ export class ReleaseController implements MachineSystem, Controller {
       if (!sameData(failure, this.#status)) logger.warn({ reason: 'ReleaseNotReady' }, failure.detail)
       this.#setStatus(failure)
     } finally {
+      // Ends the requests that were made ahead of a failure.
+      this.#preparing.abort()
       // The chunks are on disk now.
       this.#fetcher.forget()
     }
