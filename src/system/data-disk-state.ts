@@ -12,7 +12,12 @@ export interface DataDiskFault {
 export interface DataDiskState {
   readonly faults: readonly DataDiskFault[]
   /** `partition` is the kernel's name, which no other device gets while it is mounted. */
-  readonly mounted: readonly { readonly name: string; readonly mount: string; readonly partition: string }[]
+  readonly mounted: readonly {
+    readonly name: string
+    readonly mount: string
+    readonly partition: string
+    readonly disk?: string
+  }[]
 }
 
 export async function readDataDiskState(root: string): Promise<DataDiskState> {

@@ -56,6 +56,7 @@ export const testPackages: Packages = {
   'util-linux-extra': 'fincore',
   xorriso: 'xorriso',
   'xz-utils': 'xz',
+  'zbar-tools': 'zbarimg',
   zsh: 'zsh',
   zstd: 'zstd',
 }

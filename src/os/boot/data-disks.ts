@@ -142,8 +142,14 @@ export class DataDisks {
       )
     await mountDataDisk(this.#machine, device, rule.mount)
     const state = await readDataDiskState(root)
-    this.#report({ ...state, mounted: [...state.mounted, { name: rule.name, mount: rule.mount, partition }] })
+    this.#report({
+      ...state,
+      mounted: [...state.mounted, { name: rule.name, mount: rule.mount, partition, disk: path }],
+    })
     say(`data disk "${rule.name}": ${path} is mounted at ${rule.mount}`)
+    await (await openEncryptedDisk(this.#installer, root))?.shareRecoveryCodes().catch((error: unknown) => {
+      say(`data disk "${rule.name}": its recovery code cannot be written: ${causeOf(error)}`)
+    })
     return undefined
   }
 

@@ -137,6 +137,8 @@ export const systemPaths = {
   imagesLock: '/run/muster/images.lock',
   /** Exists if the disk is encrypted, and says what has unlocked it: `tpm` or `recovery-key`. Written by the initrd. */
   unlocked: '/run/muster/unlocked',
+  /** Exists once the agent has recorded that this boot needed the recovery key. */
+  unlockReported: '/run/muster/unlock-reported',
   /** Exists if the disk could not be sealed again after the recovery key was used, and says why. */
   unsealed: '/run/muster/unsealed',
   /** Lock for changes of the LUKS2 header. */

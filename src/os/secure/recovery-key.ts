@@ -2,6 +2,7 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:cr
 import { ed25519, x25519 } from '@noble/curves/ed25519.js'
 import { base32crockford } from '@scure/base'
 import type { RecoveryRecord } from '../../core/model/recovery-record.ts'
+import { qrModules } from './qr-code.ts'
 
 // A recovery key has 128 bits, written as eight groups of five digits: they are on the same keys of every keyboard. Its text
 // is the passphrase of a key slot. A recovery code is that key sealed to one operator key, short enough to be copied from a
@@ -42,10 +43,10 @@ export function sealRecoveryKey(recoveryKey: string, operator: string): string {
   return base32crockford.encode(Buffer.concat([share, ...body]))
 }
 
-/** The key in a code, which may have spaces and dashes. Undefined if it has a typo, or is for another operator key. */
+/** The key in a code, or in its item. Spaces and dashes are ignored. Undefined after a typo, or for another operator key. */
 export function openRecoveryCode(code: string, operatorSeed: Uint8Array): string | undefined {
   try {
-    const bytes = base32crockford.decode(code.replaceAll(/[\s-]/g, ''))
+    const bytes = base32crockford.decode(code.replaceAll(/^.*:|[\s-]/g, ''))
     const share = bytes.subarray(0, shareBytes)
     const secret = ed25519.utils.toMontgomerySecret(operatorSeed)
     const key = wrappingKey(x25519.getSharedSecret(secret, share), share, x25519.getPublicKey(secret))
@@ -63,5 +64,14 @@ export function recoveryItems(name: string, codes: RecoveryRecord['codes']): rea
   return [
     ...(name === '' ? [] : [`node:${name}`]),
     ...codes.map(({ operator, code }) => `code:${operator.slice(0, 12)}:${code}`),
+    ...codes.map(({ operator, code }) => `qr:${operator.slice(0, 12)}:${qrCells(code)}`),
   ]
+}
+
+/** A QR code as the initrd prints it: lines of characters, each with 1 for a dark upper half plus 2 for a dark lower one. */
+function qrCells(code: string): string {
+  const rows = qrModules(code)
+  const line = (y: number): string =>
+    rows[y]!.map((isDark, x) => Number(isDark) + 2 * Number(rows[y + 1]?.[x] ?? false)).join('')
+  return rows.flatMap((_, y) => (y % 2 === 0 ? [line(y)] : [])).join('.')
 }

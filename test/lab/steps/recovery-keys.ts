@@ -35,7 +35,7 @@ export async function checkRecoveryKeys(lab: Lab, server: string, worker: string
   )
   const files = {
     [join(systemPaths.config, keyPaths.recovery)]: recoveryKey,
-    [systemPaths.unlocked]: 'tpm',
+    [systemPaths.unlocked]: 'recovery-key',
   }
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true })
@@ -68,6 +68,8 @@ export async function checkRecoveryKeys(lab: Lab, server: string, worker: string
   }
   await expect.poll(inBackup, patience).toBe(recoveryKey)
 
+  expect((await own.events()).items.filter(({ code }) => code === 'RecoveryKeyUsed')).toHaveLength(1)
+
   await lab.cutPower(worker)
   await lab.restart(server)
   await until(lab, 'the server is back', 60, (all) => all.has(server))
@@ -78,7 +80,12 @@ export async function checkRecoveryKeys(lab: Lab, server: string, worker: string
   const items = await readToken(disk, config, 'muster-recovery')
   await disk.close()
   const { operators } = await client.access()
-  expect(items).toEqual([`node:${worker}`, ...operators.map(() => expect.any(String))])
+  expect(items).toEqual([
+    `node:${worker}`,
+    ...['code', 'qr'].flatMap((kind) =>
+      operators.map((key) => expect.stringContaining(`${kind}:${key.slice(0, 12)}:`)),
+    ),
+  ])
   const code = items.find((item) => item.includes(deputyKey.publicKey.slice(0, 12)))!.split(':')[2]!
   expect(await deputy.recoveryKey({ code })).toBe(recoveryKey)
 }

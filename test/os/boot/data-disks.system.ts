@@ -5,13 +5,18 @@ import { randomBytes } from 'node:crypto'
 import { copyFileSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { parseOperatorKey } from '../../../src/adapters/crypto/operator-key.ts'
+import { newOperatorKey } from '../../../src/components/keys.ts'
+import { openOwnDisk } from '../../../src/components/own-disk.ts'
 import { k3sWhereAllowed } from '../../../src/components/without-k3s.ts'
 import { isSameForMember, readConfig } from '../../../src/config/index.ts'
 import { DataDisks } from '../../../src/os/boot/data-disks.ts'
 import { factsOf } from '../../../src/os/disk/disk-facts.ts'
 import { installRule } from '../../../src/os/install/install-options.ts'
 import { resetDataDisks, resetScope } from '../../../src/os/install/reset-data-disks.ts'
+import { withDisk } from '../../../src/os/install/survey-disks.ts'
 import type { InstallerComponents } from '../../../src/os/ports.ts'
+import { newRecoveryKey, openRecoveryCode } from '../../../src/os/secure/recovery-key.ts'
 import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import { imageToolsLacking } from '../../support/image-tools.ts'
 import { skipNote } from '../../support/skip-note.ts'
@@ -36,6 +41,9 @@ const installer: InstallerComponents = {
     const disk = await real.openDisk(path, mode)
     const flush = disk.flush.bind(disk)
     disk.flush = () => (writesLeft-- <= 0 ? Promise.reject(new Error('power cut')) : flush())
+    // An encrypted file system needs the device mapper.
+    const make = disk.makeFileSystem.bind(disk)
+    disk.makeFileSystem = async (region, wanted) => (wanted.key ? undefined : make(region, wanted))
     return disk
   },
 }
@@ -163,6 +171,37 @@ describe.skipIf(imageToolsLacking !== '')(`a data disk${skipNote(imageToolsLacki
     await new DataDisks(machine, installer).mount({ data_disks: [volumes] })
     expect(await whyOff()).toContain('UNEXPECTED INCONSISTENCY')
     expect(mounts()).toEqual(['muster-no-disk'])
+  })
+
+  it('is opened with the code in its own header, also for a later operator key', async () => {
+    const [system, disk, passphrase] = [newDisk('system'), newDisk('first'), newRecoveryKey()]
+    execFileSync('sfdisk', ['--quiet', '--no-tell-kernel', system], {
+      input: 'label: gpt\nstart=2048, name=muster-config',
+    })
+    const header = await real.openPlatform('').makeHeader({ key: randomBytes(64), passphrase, label: '' })
+    await withDisk(real, system, 'write', (target) => target.write(2 ** 20, header))
+    machine.file(
+      '/run/muster/boot.json',
+      JSON.stringify({ mode: 'installed', imageId: '0'.repeat(64), disk: system, partition: 'muster-a' }),
+    )
+    machine.file('/run/muster/unlocked', 'tpm')
+    machine.file('/config/keys/recovery', passphrase)
+    const { recovery } = await openOwnDisk(machine.root, { machine: {} } as never)
+    for (const { publicKey, privateKeyText } of [newOperatorKey(), newOperatorKey()]) {
+      await recovery!.show('edge-1', await recovery!.seal([publicKey]))
+      if (mounts().length === 0) expect(await boot([disk])).toBe('')
+      const partition = newDisk('partition', readFileSync(disk).subarray(2 ** 20))
+      const token = execFileSync('cryptsetup', ['token', 'export', '--token-id', '0', partition], {
+        encoding: 'utf8',
+      })
+      const input =
+        openRecoveryCode(/code:[^"]+/.exec(token)![0], parseOperatorKey(privateKeyText).seed) ?? ''
+      execFileSync(
+        'cryptsetup',
+        ['luksDump', '--batch-mode', '--dump-volume-key', '--key-file', '-', partition],
+        { input },
+      )
+    }
   })
 
   it('keeps its data for a new installation, unless that is encrypted', async () => {

@@ -1,8 +1,10 @@
 // Proves who gets the key of an encrypted disk: the installer seals it to a real swtpm, and the initrd's own script asks for it
 // after every kind of boot. Real cryptsetup makes the header, and checks the recovery key.
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { parseOperatorKey } from '../../../src/adapters/crypto/operator-key.ts'
 import type { SecureBootKeys } from '../../../src/os/image/secure-boot-keys.ts'
@@ -12,13 +14,31 @@ import { keyPaths } from '../../../src/os/model/layout.ts'
 import { sectionContent } from '../../../src/os/model/pe.ts'
 import { signProgram } from '../../../src/os/secure/authenticode.ts'
 import { certificateList } from '../../../src/os/secure/firmware-keys.ts'
-import { openRecoveryCode } from '../../../src/os/secure/recovery-key.ts'
+import { withTokens } from '../../../src/os/secure/luks-header.ts'
+import { openRecoveryCode, recoveryItems } from '../../../src/os/secure/recovery-key.ts'
+import { sha256 } from '../../../src/system/sha256.ts'
 import type { MachineContent } from '../install/support/world.ts'
 import { blankMachine, cutEverywhere, MemoryMachine } from '../install/support/world.ts'
 import { Board } from './support/board.ts'
 import { configFiles, headerOf, installOn, prepareOn, securityOf, site } from './support/encrypted-machine.ts'
 import type { SignedImage } from './support/signed-image.ts'
 import { isSkipped, newKeys, note, signedImage } from './support/signed-image.ts'
+
+/** What zbar reads from these lines, drawn in cells of 8 by 16 pixels as on the kernel's console. */
+function scanned(lines: readonly string[], path: string): string {
+  const half = (line: string, lit: string): string =>
+    line
+      .padEnd(80)
+      .replaceAll(/./g, (cell) => (lit.includes(cell) ? '0 ' : '1 ').repeat(8))
+      .repeat(8)
+  writeFileSync(
+    path,
+    `P1 640 ${16 * lines.length}\n${lines.map((line) => half(line, '█▀') + half(line, '█▄')).join('\n')}\n`,
+  )
+  return execFileSync('zbarimg', ['--quiet', '--raw', '--nodbus', '-Sdisable', '-Sqr.enable', path], {
+    encoding: 'utf8',
+  }).trim()
+}
 
 describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
   const top = mkdtempSync(join(tmpdir(), 'muster-unlock-'))
@@ -154,9 +174,18 @@ describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
     expect((await board.unlock(header)).said).toContain('the TPM refuses to unseal')
   })
 
-  it('stays locked in another machine with the same keys, until its recovery key is typed there', async () => {
-    const other = new Board(join(top, 'other'), owner)
+  it('needs the keys of the site on a new board, and then its recovery key once', async () => {
+    const other = new Board(join(top, 'other'), stranger)
     try {
+      await expect(other.boot(image.entries.installed)).rejects.toThrow('access denied')
+      other.isSecure = false
+      await other.boot(image.entries.installed)
+      expect(await other.unlock(header, { typed: [recoveryKey] })).toMatchObject({
+        key: encryption.config.key,
+        said: expect.stringContaining('as on a new board'),
+      })
+      other.isSecure = true
+      other.keys = enrolled
       await other.boot(image.entries.installed)
       const { key, said } = await other.unlock(header, { typed: [recoveryKey] })
       expect(said).toContain('the disk is locked: this is not the TPM that sealed the key')
@@ -188,6 +217,26 @@ describe.skipIf(isSkipped)(`an encrypted disk${note}`, () => {
     expect(second.said).not.toContain(opened.slice(0, 5) + ' ' + opened.slice(6, 11))
     expect(second.key).toEqual(encryption.config.key)
     expect(readFileSync(join(board.root, 'run/muster/unlocked'), 'utf8')).toBe('recovery-key\n')
+  })
+
+  it('shows the code for each operator key as a QR code that fits a screen of 25 rows', async () => {
+    updateDbx()
+    await board.boot(image.entries.installed)
+    // Fixed, since no scanner reads every picture.
+    const codes = ['a', 'b'].map((key) => ({
+      operator: key.repeat(64),
+      code: sha256(key).repeat(2).toUpperCase().slice(0, 103),
+    }))
+    const shown = withTokens(header, { 'muster-recovery': recoveryItems('edge-1', codes) })
+    for (const [typed, { code }] of [
+      [[''], codes[1]!],
+      [['', ''], codes[0]!],
+    ] as const) {
+      const { said } = await board.unlock(shown, { typed, before: 'consoles() { echo tty0; }' })
+      expect(scanned(stripVTControlCharacters(said).split('\n').slice(-25), join(top, 'screen.pbm'))).toBe(
+        code,
+      )
+    }
   })
 
   it('is not sealed again without Secure Boot', async () => {

@@ -33,6 +33,12 @@ export async function encryptionFeature(context: Context): Promise<EncryptionFea
   let fault = ''
   let keptAt = now()
   const reconcile = async (): Promise<void> => {
+    if (protection?.unlockedBy === 'recovery-key' && (await disk?.claimUnlockReport()) === true) {
+      const outcome = protection.sealFault
+        ? `the next boot needs it again: ${protection.sealFault}`
+        : 'it is sealed to the TPM again'
+      logger.warn({ reason: 'RecoveryKeyUsed' }, `the disk was unlocked with its recovery key; ${outcome}`)
+    }
     const failure = await keys.tick().then(() => '', errorText)
     if (failure !== '' && failure !== fault) logger.warn({ reason: 'RecoveryKeyNotKept' }, failure)
     const nodes = plan()?.body.assignments.map(({ nodeId }) => nodeId) ?? []

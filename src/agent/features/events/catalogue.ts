@@ -287,6 +287,12 @@ export const eventCatalogue = {
     isLogged: true,
     meaning: 'muster set the clock to the agreed time.',
   },
+  RecoveryKeyUsed: {
+    scope: 'node',
+    level: 'warn',
+    isLogged: true,
+    meaning: "The node's encrypted disk was unlocked with its recovery key instead of the TPM.",
+  },
   StateRepaired: {
     scope: 'node',
     level: 'warn',

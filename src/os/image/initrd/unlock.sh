@@ -80,7 +80,7 @@ ask_tpm() {
   esac
   seals=$(items "[0-9a-f]{64}:$(pcr 7):.*")
   if [ -z "$seals" ]; then
-    has_secure_boot || refuse machine "Secure Boot is off" || return
+    has_secure_boot || refuse machine "Secure Boot is off, or the firmware lacks the site's keys, as on a new board" || return
     refuse machine "the keys or revocations of Secure Boot have changed (PCR 7), as after a firmware or dbx update"
     return
   fi
@@ -160,6 +160,19 @@ forget_handovers() {
   umount "$work/variables"
 }
 
+# Prints the QR code for the next operator key, in its quiet zone. Fails if the header has none.
+next_qr_code() {
+  # shellcheck disable=SC2046 # One argument per code.
+  set -- $(items 'qr:[0-9a-f]{12}:[0-3.]{577}')
+  [ $# -gt 0 ] || return 1
+  shift $((${shown:=0} % $#))
+  shown=$((shown + 1))
+  blank=$(printf %033d 0)
+  printf '\n\033[97;40m'
+  echo "$blank.$blank.${1##*:}.$blank.$blank" | tr . '\n' | sed 's/.*/  0000&0000/; s/0/█/g; s/1/▄/g; s/2/▀/g; s/3/ /g'
+  printf '\033[0m  The code for the operator key %s\n' "$(echo "$1" | cut -d: -f2)"
+}
+
 instructions() {
   printf '\nThe disk of this machine is locked: %s.\n\n' "$why"
   if [ "$culprit" = tampering ]; then
@@ -187,11 +200,16 @@ try_key() {
 
 # prompt CONSOLE: a serial console does not echo, because it is often logged.
 prompt() {
-  instructions
-  [ "$culprit" != tampering ] || return
+  [ "$culprit" != tampering ] || { instructions; return; }
   case $1 in tty[0-9]*) hidden='' ;; *) hidden=-s ;; esac
+  hasQr=''
+  [ -z "$hidden" ] && next_qr_code && hasQr=1
+  instructions
+  # On a small screen, it has scrolled away.
+  [ -z "$hasQr" ] || echo "Press Enter to show the QR code again, or that for the next operator key."
   # shellcheck disable=SC2086,SC2229 # An option, or nothing.
   while printf 'Recovery key: ' && read -r $hidden typed; do
+    if [ -z "$typed" ] && [ -n "$hasQr" ] && next_qr_code; then continue; fi
     if try_key "$typed" "key-$1"; then
       # Takes the key off the screen.
       [ -n "$hidden" ] || printf '\033c'

@@ -99,6 +99,7 @@ export function securityOf(
         kept.signers = signers
         power.tick()
       },
+      shareRecoveryCodes: async () => undefined,
       saveTokens: (tokens) => writeTokens(disk, config, tokens),
     },
   }
