@@ -21,7 +21,9 @@ const rebootMs = 300_000
 export interface MachineItem {
   /** Its node id. A live system has a temporary one. */
   readonly id: NodeId
+  /** Its name in the cluster, or else its hostname. */
   readonly name: string
+  readonly hostname: string
   /** Empty if it is unknown. */
   readonly address: string
   readonly state: InstallerStatus['state'] | 'rebooting' | 'joining' | 'ready' | 'offline'
@@ -47,7 +49,7 @@ interface Sighting {
 export class MachineWatch {
   readonly #socket: Pick<SiteSocket, 'links' | 'refresh'>
   readonly #installers = new Map<NodeId, Sighting>()
-  #nodes: readonly (MachineItem & { readonly hostname: string })[] = []
+  #nodes: readonly MachineItem[] = []
 
   constructor(socket: Pick<SiteSocket, 'links' | 'refresh'>) {
     this.#socket = socket
@@ -66,8 +68,7 @@ export class MachineWatch {
       if (isBack || item.state === 'starting') this.#installers.delete(id)
       else silent.push(afterSilence(item, performance.now() - at))
     }
-    const nodes = this.#nodes.map(({ hostname: _, ...item }) => item)
-    return { ...cluster, items: [...live, ...silent, ...nodes] }
+    return { ...cluster, items: [...live, ...silent, ...this.#nodes] }
   }
 
   /** The live systems that respond. */
@@ -144,9 +145,13 @@ function isReady({ health }: SiteNode): boolean {
   return health === 'ready' || health === 'degraded'
 }
 
-function nodeItem(node: SiteNode): MachineItem & { readonly hostname: string } {
+function nodeItem(node: SiteNode): MachineItem {
   const { nodeId: id, name, hostname, addresses, liveness, health, summary } = node
-  const state = isReady(node) ? 'ready' : liveness === 'alive' ? 'joining' : 'offline'
+  const state = isReady(node)
+    ? 'ready'
+    : liveness === 'alive' || liveness === 'suspect'
+      ? 'joining'
+      : 'offline'
   const message = health === 'ready' ? (node.witness ? 'witness' : node.role) : summary
   return { id, name, hostname, address: addresses[0] ?? '', state, message, erasable: [] }
 }
@@ -163,7 +168,7 @@ function installerItem(id: NodeId, address: string, status: InstallerStatus): Ma
     erasable.length === 0
       ? printable(status.message)
       : `${printable(status.message)} ${erasable.map(erasableText).join('; ')}. To erase and install: \`muster install confirm ${name}\``
-  return { id, name, address, state: status.state, message, erasable }
+  return { id, name, hostname: name, address, state: status.state, message, erasable }
 }
 
 function refusing(id: NodeId): InstallerStatus {

@@ -109,8 +109,8 @@ export class RemoteSite {
     )
   }
 
-  /** Has this node name the others. */
-  enterAt(session: OperatorSession): void {
+  /** Has this node name the others. Without one, the next `refresh` chooses again. */
+  enterAt(session: OperatorSession | undefined): void {
     this.#entry = session
   }
 

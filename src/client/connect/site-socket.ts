@@ -23,6 +23,9 @@ export { ignoreStreamFaults } from '../../components/connect.ts'
 const [searchMs, dhtSearchMs] = [15_000, 60_000]
 const retryPauseMs = 500
 
+/** The first to answer may be a pending node, which knows only the key in its token. */
+const refusalsMax = 3
+
 /** How long the LAN and the relays get for their first answer, before addresses that may be dead are dialled. */
 const [firstAnswerMs, firstAnswerPollMs] = [1_000, 20]
 
@@ -49,6 +52,7 @@ export class SiteSocket implements RemoteSocket {
   readonly #links = new Map<string, Promise<SiteLink>>()
   readonly #closing = new AbortController()
   #key: Promise<OperatorKey> | undefined
+  #refusals = 0
   #current: SiteLink | undefined
   #chosen: Promise<{ readonly site: RemoteSite; readonly node: NodeId }> | undefined
 
@@ -99,10 +103,11 @@ export class SiteSocket implements RemoteSocket {
       const failure: unknown = errors.find((each) => !(each instanceof TokenRefused))
       if (failure === undefined)
         throw new MusterError('ERR_SITE_TOKEN', { path: this.#init.folder.path('config') })
-      if (failure instanceof KeyRefused)
+      if (failure instanceof KeyRefused && ++this.#refusals >= refusalsMax)
         throw new MusterError('ERR_OPERATOR_KEY', { detail: 'it is not an operator key of this cluster' })
       throw new Error(printable(messageOf(failure)), { cause: failure })
     })
+    this.#refusals = 0
     const members = this.#current.site.nodes.filter(({ role }) => role !== '')
     const known = members.map(({ name, nodeId, role, endpoints }) => ({
       name,
@@ -158,6 +163,12 @@ export class SiteSocket implements RemoteSocket {
   /** Consecutive commands choose the same node, which matters for what is local to one, such as a netboot window. */
   async #choose(): Promise<{ readonly site: RemoteSite; readonly node: NodeId }> {
     const { site, client } = await this.search()
+    if (!site.nodes.some(isServer)) {
+      // A pending node may have answered before the members.
+      await sleep(firstAnswerMs)
+      site.enterAt(undefined)
+      await this.search()
+    }
     const { node: name } = this.#init
     if (name !== undefined) {
       const node = site.find(name)?.nodeId

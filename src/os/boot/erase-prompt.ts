@@ -51,7 +51,10 @@ export class ErasePrompt {
       this.#init.tty ?? '',
       constants.O_RDONLY | constants.O_NOCTTY | constants.O_NONBLOCK,
     )
-    if (!isatty(descriptor)) return void closeSync(descriptor)
+    if (!isatty(descriptor)) {
+      closeSync(descriptor)
+      return undefined
+    }
     const keyboard = new ReadStream(descriptor).on('error', () => undefined)
     return keyboard.setRawMode(true).on('data', (keys) => this.press(keys.toString()))
   }
