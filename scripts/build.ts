@@ -26,8 +26,10 @@ copyFileSync(`${top}/scripts/package/muster.js`, `${top}/dist/muster.js`)
 await bundleDouble(`${top}/dist/k3s-contract.js`)
 logSize('dist/k3s-contract.js')
 await writeKit(`${top}/dist`)
-await buildLibrary('dist/index.js')
-writeTypes()
+if (!process.argv.includes('--without-library')) {
+  await buildLibrary('dist/index.js')
+  writeTypes()
+}
 
 async function buildLibrary(output: string): Promise<void> {
   await build({

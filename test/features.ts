@@ -8,6 +8,8 @@ const lab = (name: string, title: string): Step => [`test/lab/${name}.lab.ts`, t
  * named here, and fails unless every step has passed. Add a step to an existing site before you add a site.
  */
 export const features: Readonly<Record<string, Step>> = {
+  'three commands to kubectl': lab('three-commands', 'from the ISO to kubectl'),
+  'upgrades from a base image': lab('three-commands', 'a newer base upgrades the site'),
   bootstrap: lab('main-job', 'five hosts become one cluster'),
   'power loss': lab('main-job', 'a power loss of all hosts changes no decision'),
   'k3s flags': lab('main-job', 'k3s takes new flags'),

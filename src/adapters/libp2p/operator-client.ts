@@ -161,7 +161,8 @@ export class OperatorClient {
     this.#installerLan.stop()
     for (const connection of this.#host.libp2p.getConnections()) connection.abort(new Error('stopping'))
     // libp2p may wait for a timeout that does not keep the process alive, which would then exit with code 13.
-    using _alive = setTimeout(() => undefined, limits.dialTimeoutMs)
+    using alive = new DisposableStack()
+    alive.use(setTimeout(() => undefined, limits.dialTimeoutMs))
     await this.#dht?.stop()
     await this.#host.libp2p.stop()
     await Promise.all(this.#relays.map((relay) => relay.stop()))

@@ -50,12 +50,14 @@ export async function openEncryptedDisk(
       (await read(keyPaths.signers)).split(/(?=-----BEGIN)/).map((pem) => new X509Certificate(pem)),
     saveSigners: (signers) => installer.openText(at(keyPaths.signers)).save(signers.join('')),
     async saveTokens(tokens) {
-      await using _lock = await lockHeader(installer, root)
+      await using held = new AsyncDisposableStack()
+      held.use(await lockHeader(installer, root))
       await using disk = closing(await installer.openDisk(path, 'write'))
       await writeTokens(disk, await configRegion(disk), tokens)
     },
     async shareRecoveryCodes() {
-      await using _lock = await lockHeader(installer, root)
+      await using held = new AsyncDisposableStack()
+      held.use(await lockHeader(installer, root))
       await using disk = closing(await installer.openDisk(path, 'read'))
       const items = await readToken(disk, await configRegion(disk), 'muster-recovery')
       const codes = items.filter((item) => !item.startsWith('qr:'))

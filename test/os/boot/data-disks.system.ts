@@ -179,7 +179,7 @@ describe.skipIf(imageToolsLacking !== '')(`a data disk${skipNote(imageToolsLacki
       input: 'label: gpt\nstart=2048, name=muster-config',
     })
     const header = await real.openPlatform('').makeHeader({ key: randomBytes(64), passphrase, label: '' })
-    await withDisk(real, system, 'write', (target) => target.write(2 ** 20, header))
+    await withDisk(real, system, 'claim', (target) => target.write(2 ** 20, header))
     machine.file(
       '/run/muster/boot.json',
       JSON.stringify({ mode: 'installed', imageId: '0'.repeat(64), disk: system, partition: 'muster-a' }),
