@@ -120,10 +120,14 @@ export class OperatorClient {
     return [...new Set([...this.#lan.poll(), ...this.#relays.flatMap(({ present }) => [...present])])]
   }
 
-  /** The same for live systems. */
+  /** The same for live systems, and those that still have a session. */
   get installers(): readonly NodeId[] {
     return [
-      ...new Set([...this.#installerLan.poll(), ...this.#relays.flatMap(({ installers }) => installers)]),
+      ...new Set([
+        ...this.#installerLan.poll(),
+        ...this.#askedInstallers.intersection(this.#sessions),
+        ...this.#relays.flatMap(({ installers }) => installers),
+      ]),
     ]
   }
 

@@ -14,6 +14,9 @@ import type { SiteLink, SiteSocket } from './site-socket.ts'
 /** Installed machines outside the cluster that are asked why, in one poll. */
 const outsidersMax = 32
 
+/** A slow machine misses polls while it writes its disk. */
+const busyMs = 30_000
+
 /** A reboot that takes longer gets a hint. */
 const rebootMs = 300_000
 
@@ -177,6 +180,7 @@ function refusing(id: NodeId): InstallerStatus {
 }
 
 function afterSilence(item: MachineItem, silentMs: number): MachineItem {
+  if (item.state !== 'installed' && silentMs < busyMs) return item
   if (item.state === 'stopped') return { ...item, state: 'offline', message: 'not responding', erasable: [] }
   if (silentMs < rebootMs)
     return { ...item, state: 'rebooting', message: 'waiting for it to boot from its disk' }
