@@ -66,6 +66,7 @@ export class Agent {
     const onInput = (): void => this.#wake()
     const k3s = new LocalK3s({ ...this.#components, distribution, eventLoop: this.#eventLoop, onInput })
     this.#machine = { k3s, distribution, system }
+    this.watch(() => k3s.follow(this.#components.node.glance().chain.newest?.plan.header))
     // Subscribe first: the first turn may already request something.
     system.watch((report) => this.push({ kind: 'system-reported', report }))
     // After an error, only the state on disk can be trusted: the loop stays off until the agent is started again.

@@ -8,11 +8,6 @@ import type { K3sObservation, K3sUnseen } from '../core/k3s/types.ts'
 /** Interval between polls of k3s, before and after it is ready. */
 const observeIntervalMs = { moving: 1_000, ready: 5_000 }
 
-/** The delay after a poll of k3s is at least this many times the poll's duration. */
-export const pollBackoffFactor = 4
-/** Cap on that delay: a poll can also appear slow because the process was suspended. */
-export const pollBackoffMsMax = 60_000
-
 /** Consecutive failed polls before the core is notified. A single one may have read a half-written file. */
 const failedPollsMax = 3
 

@@ -1,12 +1,13 @@
 import type { Logger } from '../components/index.ts'
 import type { K3sObservation, K3sStep, K3sUnseen } from '../core/k3s/types.ts'
 import type { Distribution } from '../core/ports.ts'
+import type { PlanHeader } from '../core/model/plan.ts'
 import { errorText } from '../errors/index.ts'
 import { isCode } from '../system/files.ts'
 import { type Time, within } from '../system/time.ts'
 import type { EventLoop } from './event-loop.ts'
-import { pollBackoffFactor, pollBackoffMsMax } from './event-loop.ts'
-import type { Controller, NextPass } from './runtime/controller.ts'
+import { PollPace, urgentMs } from './poll-pace.ts'
+import { type Controller, type NextPass, Wakeup } from './runtime/controller.ts'
 
 /** Timeout for polling k3s, generous enough for a slow machine. A disk that dropped out may never respond. */
 const pollTimeoutMs = 60_000
@@ -34,7 +35,10 @@ interface LocalK3sInit {
  */
 export class LocalK3s implements Controller {
   readonly name = 'k3s'
+  readonly wakeup: Wakeup = new Wakeup()
   readonly #init: LocalK3sInit
+  readonly #pace = new PollPace()
+  #header: PlanHeader | undefined
   /** A poll has outlived its timeout. It may block a thread forever, so no other poll starts until it returns. */
   #isHanging = false
   /** Why the last poll failed. */
@@ -48,6 +52,12 @@ export class LocalK3s implements Controller {
 
   async reconcile(): Promise<NextPass> {
     return { afterMs: await this.#poll() }
+  }
+
+  /** Takes the newest plan. A new one starts a poll, because only a member list that was read under it counts. */
+  follow(header: PlanHeader | undefined): void {
+    if (header?.generation !== this.#header?.generation) this.wakeup.wake()
+    this.#header = header
   }
 
   /** Runs one step, reports its result to the core, and polls k3s for the outcome. Never throws. */
@@ -74,10 +84,7 @@ export class LocalK3s implements Controller {
     await this.#poll()
   }
 
-  /**
-   * Polls k3s and returns the milliseconds until the next poll. The delay grows with the poll's duration, so that a
-   * slow machine is not kept busy by it.
-   */
+  /** Polls k3s and returns the milliseconds until the next poll. */
   async #poll(): Promise<number> {
     const { distribution, eventLoop, onInput, time } = this.#init
     const finishPoll = eventLoop.look()
@@ -86,7 +93,7 @@ export class LocalK3s implements Controller {
       const nextPollMs = finishPoll(observation)
       onInput()
       this.#logPollResult('unseen' in observation ? observation.unseen : undefined)
-      return nextPollMs
+      return 'unseen' in observation ? nextPollMs : Math.min(nextPollMs, urgentMs(this.#header, observation))
     }
     if (this.#isHanging) return report(timedOut)
     // A result that arrives after the timeout still counts: the machine may just be that slow.
@@ -102,8 +109,7 @@ export class LocalK3s implements Controller {
       this.#isHanging = true
       void poll.finally(() => (this.#isHanging = false))
     }
-    const backoffMs = Math.min(pollBackoffFactor * (time.now() - startedAt), pollBackoffMsMax)
-    return Math.max(nextPollMs ?? report(timedOut), backoffMs)
+    return Math.max(nextPollMs ?? report(timedOut), this.#pace.restMs(time.now() - startedAt))
   }
 
   #logPollResult(unseen: string | undefined): void {

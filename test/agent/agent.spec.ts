@@ -54,6 +54,7 @@ function world(failures: Failures = {}): World {
     time: realTime,
     node: {
       handle: (input: Input) => inputs.push(input),
+      glance: () => ({ chain: {} }),
       drain: () => effects.splice(0),
       nextDeadline: () => Number.POSITIVE_INFINITY,
     },

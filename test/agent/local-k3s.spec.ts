@@ -8,6 +8,7 @@ import type { Input } from '../../src/core/input.ts'
 import type { K3sObservation, K3sStep, K3sStepResult } from '../../src/core/k3s/types.ts'
 import { realTime } from '../../src/system/time.ts'
 import { blank } from '../core/k3s/support.ts'
+import type { PlanHeader } from '../../src/core/model/plan.ts'
 import { runControllers } from '../support/controllers.ts'
 
 beforeEach(() => void vi.useFakeTimers())
@@ -119,4 +120,31 @@ it('a step that fails again and again is logged when it begins, when its error c
   expect(log).toEqual([what, 'remove-member: busy', 'remove-member: full', `${what}: succeeded on retry`])
   await k3s.runStep(step)
   expect(log.slice(4)).toEqual([what])
+})
+
+it('rests after slow polls on a slow machine, but not after one that waited for k3s', async () => {
+  let polls = 0
+  const slowly = (): Promise<K3sObservation> => realTime.sleep(10_000).then(() => blank)
+  const slow = watched(slowly)
+  const quick = watched(async () => (++polls === 1 ? blank : polls === 2 ? slowly() : seen()))
+  runControllers([slow.k3s])
+  runControllers([quick.k3s])
+  await vi.advanceTimersByTimeAsync(12_500)
+  expect(quick.ready()).toBe(true)
+  await vi.advanceTimersByTimeAsync(30_000)
+  expect(slow.distribution.observe).toHaveBeenCalledTimes(1)
+})
+
+it('polls at once under a new plan, and every second while servers join', async () => {
+  const { k3s, distribution } = watched(seen)
+  const pollsUnder = async (generation: number, phase: string): Promise<number> => {
+    distribution.observe.mockClear()
+    k3s.follow({ generation, phase, openChange: null } as PlanHeader)
+    await vi.advanceTimersByTimeAsync(3_500)
+    return distribution.observe.mock.calls.length
+  }
+  runControllers([k3s])
+  await vi.advanceTimersByTimeAsync(100)
+  expect(await pollsUnder(1, 'granted')).toBe(4)
+  expect(await pollsUnder(2, 'active')).toBe(1)
 })

@@ -1,0 +1,30 @@
+import type { K3sObservation } from '../core/k3s/types.ts'
+import type { PlanHeader } from '../core/model/plan.ts'
+
+/** While servers join, each waits for what the others see of etcd. */
+const joiningMs = 1_000
+/** From when a joining server's etcd serves until it is ready. */
+const almostReadyMs = 200
+
+/** A slow machine rests at least this many times as long as a poll takes it. */
+const restFactor = 4
+const restMsMax = 60_000
+/** The quickest of so many polls shows the machine's speed. The others may have waited for k3s, which costs nothing. */
+const durationsMax = 16
+
+/** Chooses the pauses between polls of k3s. */
+export class PollPace {
+  #durationsMs: readonly number[] = []
+
+  /** Takes the duration of a poll, and returns the shortest pause that this machine can afford. */
+  restMs(tookMs: number): number {
+    this.#durationsMs = [...this.#durationsMs, tookMs].slice(-durationsMax)
+    return Math.min(restFactor * Math.min(...this.#durationsMs), restMsMax)
+  }
+}
+
+/** The longest pause that keeps no other node waiting. */
+export function urgentMs(header: PlanHeader | undefined, { members, ready }: K3sObservation): number {
+  if (header?.phase !== 'granted' && header?.openChange?.kind !== 'add') return Number.POSITIVE_INFINITY
+  return members !== undefined && !ready ? almostReadyMs : joiningMs
+}
