@@ -1,4 +1,4 @@
-// Builds dist/: the command as one minified file, what starts it, the contract double for its labs, the kit for its
+// Builds dist/: the command with its parts, what starts it, the contract double for its labs, the kit for its
 // images, the library, and its types.
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, readFileSync, rmSync, statSync } from 'node:fs'
@@ -20,7 +20,7 @@ const dependencies = Object.keys(manifest.dependencies).map((name) => new RegExp
 
 rmSync(`${top}/dist`, { recursive: true, force: true })
 await bundleCommand(`${top}/dist/command.js`)
-logSize('dist/command.js')
+logSize('dist/command.parts')
 copyFileSync(`${top}/scripts/package/muster.sh`, `${top}/dist/muster`)
 copyFileSync(`${top}/scripts/package/muster.js`, `${top}/dist/muster.js`)
 await bundleDouble(`${top}/dist/k3s-contract.js`)

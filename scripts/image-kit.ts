@@ -10,13 +10,13 @@ import { nativeNames, type NativePackages, type Pins } from '../src/os/image/nat
 import { npmComponent } from '../src/os/image/sbom/components.ts'
 import { allArchitectures } from '../src/system/architectures.ts'
 import { scratchDirectory } from '../src/system/disposable.ts'
-import { bundleCommand } from './bundle-command.ts'
+import { bundleCommand, bundledText, precompileSource } from './bundle-command.ts'
 
 if (import.meta.main) await writeKit(process.argv[2] ?? '.')
 
 export async function writeKit(directory: string, native?: NativePackages): Promise<ImageKit> {
   using program = scratchDirectory(join(tmpdir(), 'muster-kit-'))
-  const bundled = await bundleCommand(join(program.path, 'muster.js'))
+  const bundled = await bundleCommand(join(program.path, 'muster.js'), [], { hasBytecode: false })
   writeFileSync(join(program.path, 'package.json'), '{"type":"module"}\n')
   const koffi = join(repository, 'node_modules/koffi')
   const kit: ImageKit = {
@@ -24,7 +24,7 @@ export async function writeKit(directory: string, native?: NativePackages): Prom
     components: [...bundled, koffi].map(npmComponent),
     pins: lockedPins(),
     ...(native && { native: nativeFiles(native) }),
-    precompile: readFileSync(join(repository, 'scripts/precompile.ts'), 'utf8'),
+    precompile: await bundledText(precompileSource),
     epochSeconds: commitSeconds(),
   }
   writeFileSync(join(directory, kitFile), zstdCompressSync(JSON.stringify(kit)))

@@ -10,6 +10,7 @@ import { runProgram } from '../../src/os/image/run.ts'
 import { manualPages } from './manual-pages.ts'
 import type { Parts } from './parts.ts'
 import { architectures } from '../../src/system/architectures.ts'
+import { partsFileOf } from '../program/parts-file.ts'
 
 /** A file of the package: its text, or the path of the file that it is a copy of. */
 type Content = string | Buffer | { readonly from: string }
@@ -45,6 +46,8 @@ export async function buildDebianPackage(
   write(`usr/lib/muster/${kitFile}`, { from: join(work, kitFile) })
   for (const [name, base64] of Object.entries({ ...parts.kit.files, ...parts.kit.native?.files }))
     write(`usr/lib/muster/${name}`, Buffer.from(base64, 'base64'))
+  // Unlike the kit's, these have their bytecode.
+  write('usr/lib/muster/muster.parts', { from: partsFileOf(parts.command) })
   write('usr/lib/systemd/system/muster.service', agentUnit())
   write('usr/lib/systemd/system/muster-device.service', deviceUnit(overlayDeviceName, configuredLines))
   for (const [name, text] of Object.entries(forwarderUnits())) write(`usr/lib/systemd/system/${name}`, text)
@@ -71,7 +74,7 @@ export async function buildDebianPackage(
 
 function controlOf({ version, node }: Parts, architecture: string): string {
   // Nearly all of it is Node.
-  const kibibytes = Math.ceil(statSync(node).size / 1_024) + 5_000
+  const kibibytes = Math.ceil(statSync(node).size / 1_024) + 22_000
   return `Package: muster
 Version: ${version}
 Architecture: ${architecture}
@@ -99,7 +102,7 @@ function writeDocuments(write: (path: string, content: Content) => void, { nativ
   write(
     `${documents}/copyright`,
     `muster\n\n${licence}\n\nNode.js and what it contains (/usr/lib/muster/node)\n\n${node}\n
-Libraries in /usr/lib/muster/muster.js: their notices are in that file.\n`,
+Libraries in /usr/lib/muster/muster.parts: their notices are in that file.\n`,
   )
   const compressed = gzipSync(readFileSync(join(repository, 'CHANGELOG.md')), { level: 9 })
   write(`${documents}/changelog.gz`, compressed)

@@ -8,6 +8,8 @@ import { dirname, join } from 'node:path'
 import { getAsset, getRawAsset } from 'node:sea'
 import { pathToFileURL } from 'node:url'
 import { doubleArgument } from '../../src/lab/programs.ts'
+import { partLoader } from '../program/load-parts.ts'
+import { firstPart, openParts } from '../program/parts-file.ts'
 
 /** Address of the files in this one. */
 const inside = pathToFileURL(`${process.execPath}/`).href
@@ -31,7 +33,11 @@ if (first === '-e') {
 } else if (first === doubleArgument) {
   process.argv.splice(2, 1)
   void import(`${inside}k3s-contract.js`)
-} else void import(`${inside}muster.js`)
+} else {
+  const bytes = getRawAsset('muster.parts')
+  const parts = openParts((offset, length) => Buffer.from(bytes, offset, length))
+  partLoader(parts, join(process.execPath, 'muster.js'))(`./${firstPart}`)
+}
 
 /** Address of the native module in a file, since the system loads it from there only. The file is gone soon. */
 function unpackedNative(): string {

@@ -7,6 +7,7 @@ import { runProgram } from '../../src/os/image/run.ts'
 import type { Parts } from './parts.ts'
 import { seaFuse } from '../../src/os/image/agent-files.ts'
 import { kitFile } from '../../src/os/image/kit.ts'
+import { partsFileOf } from '../program/parts-file.ts'
 
 /** Puts Node and all programs into one executable file. Returns its path. */
 export async function buildExecutable(parts: Parts, work: string, output: string): Promise<string> {
@@ -24,7 +25,7 @@ export async function buildExecutable(parts: Parts, work: string, output: string
     string,
   ]
   const assets = {
-    'muster.js': parts.command,
+    'muster.parts': partsFileOf(parts.command),
     'k3s-contract.js': parts.double,
     'koffi.node': native,
     [kitFile]: join(work, kitFile),

@@ -39,7 +39,7 @@ export async function runAgent(options: AgentOptions, signal: AbortSignal, host?
     while (!signal.aborted) {
       const own = await openOwnConfig(options)
       try {
-        await run(options, own, { end: signal, failedStarts, host })
+        await run(options, own, { end: signal, failedStarts, host, onStarted: options.onStarted })
       } catch (error) {
         if (signal.aborted || (await own.site.tried()) === undefined) throw error
         await own.site.conclude({ end: 'bad', awaited: errorText(error) })
@@ -56,6 +56,7 @@ interface Lifetime {
   readonly end: AbortSignal
   readonly failedStarts: FailedStarts
   readonly host: AgentHost | undefined
+  readonly onStarted: AgentOptions['onStarted']
 }
 
 /** One start of the agent: configuration, adapters, core, features. */
@@ -119,7 +120,7 @@ async function serve(
   { agent, runtime, distribution, notifier, logger, root, config }: Context,
   { all, routes, system }: Features,
   ending: AbortController,
-  { end, failedStarts, host }: Lifetime,
+  { end, failedStarts, host, onStarted }: Lifetime,
 ): Promise<void> {
   const api = new ApiServer(routes, join(root, config.socket))
   const k3s = all.reduce<K3sSteps>((inner, feature) => feature.aroundK3s?.(inner) ?? inner, distribution)
@@ -134,6 +135,7 @@ async function serve(
     logger.info({ reason: 'Started' }, 'agent started')
     failedStarts.forget()
     notifier.notify({ ready: true, status: 'discovering other nodes' })
+    onStarted?.()
     const failure = await Promise.race([aborted(asked), agent.failure])
     if (failure !== undefined) {
       logger.error({ reason: 'Failed' }, errorText(failure))

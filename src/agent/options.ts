@@ -10,4 +10,6 @@ export interface AgentOptions extends ConfigPlaces {
   readonly logFormat: LogFormat
   /** The command that starts `muster`, for the forwarder's process. Without it, this process forwards the packets. */
   readonly program?: readonly string[]
+  /** Called whenever the agent has started. */
+  readonly onStarted?: () => void
 }

@@ -22,14 +22,22 @@ export async function runThisProcess(): Promise<void> {
     controller.abort('stderr is closed')
   })
 
+  process.once('beforeExit', neverFinished)
   const code = await runCommandLine(
     process.argv.slice(2),
     { stdin: process.stdin, stdout: process.stdout, stderr: process.stderr, environment: process.env },
     controller.signal,
   )
+  process.off('beforeExit', neverFinished)
   process.exitCode = code
   // After ^C, a shell stops its loop only if the signal killed the program. A command that ended well despite the signal,
   // such as a shell on a host, must not stop the loop.
   if (controller.signal.reason === 'SIGINT' && code !== 0)
     process.once('exit', () => process.kill(process.pid, 'SIGINT'))
+}
+
+/** Node exits with 0 when a promise can never settle. */
+function neverFinished(): void {
+  process.stderr.write('muster: the command stopped before it had finished. This is a bug in muster.\n')
+  process.exitCode = 1
 }

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { createCrypto, tokenPrimitives } from '../adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../adapters/crypto/identity.ts'
 import { runProgram } from '../adapters/exec.ts'
@@ -8,7 +9,6 @@ import { readFacts } from '../adapters/facts.ts'
 import { K3sDateRepair } from '../adapters/k3s/date-repair.ts'
 import { createK3s } from '../adapters/k3s/k3s.ts'
 import { nodePasswordOf } from '../adapters/k3s/node-password.ts'
-import { createNetwork } from '../adapters/libp2p/index.ts'
 import type { NetworkHooks, NetworkInit } from '../adapters/libp2p/index.ts'
 import { createLinks } from '../adapters/netlink/links.ts'
 import { enableMtuProbing } from '../adapters/netlink/mtu-probing.ts'
@@ -24,7 +24,6 @@ import type { Logger } from '../adapters/log.ts'
 import type { BackupFiles } from './backups.ts'
 import { createBackupFiles } from './backups.ts'
 import { cancelLeave } from './cancel-leave.ts'
-import { linkKeys } from './link-keys.ts'
 import type { StartBootServer } from './netboot.ts'
 import { createOutreach, type Outreach } from './outreach.ts'
 import { rebuildPodNetwork } from './pod-network.ts'
@@ -250,7 +249,14 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       },
     )
     closers.push(() => overlay.stop())
-    const { port: overlayPort, publicKey: overlayKey } = await overlay.start()
+    // The forwarder starts while libp2p loads. Loading blocks this thread, so the launch gets its turn first.
+    const [{ port: overlayPort, publicKey: overlayKey }, [{ createNetwork }, { linkKeys }]] =
+      await Promise.all([
+        overlay.start(),
+        setImmediate().then(() =>
+          Promise.all([import('../adapters/libp2p/index.ts'), import('./link-keys.ts')]),
+        ),
+      ])
     const probingWarning = enableMtuProbing()
     if (probingWarning !== undefined) logger.warn({ reason: 'NoMtuProbing' }, probingWarning)
     const networkInit: NetworkInit = {

@@ -21,6 +21,9 @@ import { isSecretFlag, isSecretName } from './secrets.ts'
 import { createStatements } from './statements.ts'
 import type { Statements } from './statements.ts'
 
+/** Zod would generate code for each schema, which pays only for many documents. */
+const once = { jitless: true }
+
 /** The result of reading a configuration. */
 export interface ConfigReading {
   /** Undefined if there is an error. */
@@ -119,11 +122,11 @@ function check(
   interpret: (block: RootBlock) => AgentConfig,
 ): AgentConfig | undefined {
   let plain = toPlain(root)
-  let first = rootSchema.safeParse(plain)
+  let first = rootSchema.safeParse(plain, once)
   const written = first.success ? undefined : withWrittenTexts(plain, first.error.issues, root)
   if (written !== undefined) {
     plain = written
-    first = rootSchema.safeParse(plain)
+    first = rootSchema.safeParse(plain, once)
   }
   if (first.success) return interpret(first.data)
   reportIssues(first.error.issues, root, plain, report)
@@ -131,7 +134,7 @@ function check(
   // something else can be incomplete: it is removed too, without a report.
   let remaining = withoutRefused(plain, first.error.issues)
   for (let round = 0; round < pruneRoundsMax; round++) {
-    const next = rootSchema.safeParse(remaining)
+    const next = rootSchema.safeParse(remaining, once)
     if (next.success) {
       interpret(next.data)
       return undefined

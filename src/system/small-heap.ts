@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 
 /**
@@ -7,4 +8,18 @@ import { setFlagsFromString } from 'node:v8'
 export function keepHeapSmall(): void {
   setFlagsFromString('--semi-space-growth-factor=1')
   setFlagsFromString('--scavenger-max-new-space-capacity-mb=4')
+}
+
+/**
+ * For a process that runs for months, once it has loaded its code: after any change of a flag, V8 rejects precompiled
+ * code, Node's own included.
+ */
+export function settleHeap(): void {
+  flushCompileCache()
+  // V8 shrinks the young generation when the process is idle. From then on, it stays at 2 MB instead of growing to 48.
+  setFlagsFromString('--semi-space-growth-factor=1')
+  setFlagsFromString('--optimize-for-size')
+  setFlagsFromString('--heap-growing-percent=15')
+  // With so small a space, waking other threads costs more than the collection.
+  setFlagsFromString('--no-parallel-scavenge')
 }

@@ -1,7 +1,7 @@
 // Tests start the same programs hundreds of times, and a bundle starts several times faster than its source.
 import { execFileSync } from 'node:child_process'
 import { hash } from 'node:crypto'
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 
 /** As vitest's global setup, creates the directory of this run's bundles: in this tree, where they find native modules. */
@@ -21,17 +21,18 @@ export function bundled(source: string): string {
   const directory = process.env['MUSTER_TEST_BUNDLES']
   if (directory === undefined) return source
   const bundle = join(directory, `${basename(source, '.ts')}-${hash('sha256', source).slice(0, 8)}.js`)
-  if (!existsSync(bundle)) {
-    // Another worker may be building it too.
-    const part = `${bundle}.${process.pid}`
-    execFileSync(process.execPath, [import.meta.filename, source, part])
-    renameSync(part, bundle)
-  }
+  if (!existsSync(bundle)) execFileSync(process.execPath, [import.meta.filename, source, bundle])
   return bundle
 }
 
 if (import.meta.main) {
   const [source = '', file = ''] = process.argv.slice(2)
-  const { bundleCommand } = await import('../../scripts/bundle-command.ts')
-  await bundleCommand(file, [], source)
+  const { bundleCommand, bundledText, commandSource } = await import('../../scripts/bundle-command.ts')
+  if (source === commandSource) await bundleCommand(file)
+  else {
+    // Another worker may be building it too.
+    const part = `${file}.${process.pid}`
+    writeFileSync(part, await bundledText(source))
+    renameSync(part, file)
+  }
 }

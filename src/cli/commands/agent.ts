@@ -1,4 +1,4 @@
-import { setFlagsFromString } from 'node:v8'
+import { settleHeap } from '../../system/small-heap.ts'
 import { thisProgram } from '../../system/this-program.ts'
 import { type Command, type Flag } from '../command.ts'
 
@@ -52,14 +52,6 @@ Logs every state change to stderr. Normally started by systemd.`,
   examples: ['muster agent', 'muster agent --config site.yaml --log-format json'],
   run: async (invocation) => {
     const { flags, terminal, signal } = invocation
-    // V8 lets the space for new objects grow to 48 MB while the code is loaded, and keeps it. The agent runs well in
-    // the initial 2 MB. This saves 10 MB of resident memory on every machine, however the agent is started.
-    // The rest of the heap grows in small steps, since a running agent makes little garbage.
-    setFlagsFromString('--semi-space-growth-factor=1')
-    setFlagsFromString('--optimize-for-size')
-    setFlagsFromString('--heap-growing-percent=15')
-    // With so small a space, waking other threads costs more than the collection.
-    setFlagsFromString('--no-parallel-scavenge')
     const { runAgent } = await import('../../agent/main.ts')
     const format = flags.text('log-format') ?? (terminal.stderr.isTTY === true ? 'text' : 'json')
     const k3s = flags.text('k3s')
@@ -71,6 +63,7 @@ Logs every state change to stderr. Normally started by systemd.`,
         k3sPath: k3s && (await k3sFile(k3s, 'program', invocation)),
         services: flags.text('services') === 'process' ? 'process' : 'systemd',
         program: thisProgram(),
+        onStarted: settleHeap,
         logFormat: format === 'json' ? 'json' : 'text',
       },
       signal,

@@ -244,10 +244,10 @@ partition, while \`reinstall\` and \`erase\` keep nothing.`,
 
 async function install(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal } = invocation
-  keepHeapSmall()
   const { runInstall, endWith } = await import('../../os/install/commands.ts')
   const { formatDiagnostic } = await import('../../config/index.ts')
   const { validateConfig } = await import('../../client/validate-config.ts')
+  keepHeapSmall()
   const root = rootOf(invocation)
   const say = loggerFor(invocation, 'install')
   const ends = ['reboot', 'poweroff', 'no-reboot'].filter((name) => flags.isSet(name))
@@ -317,9 +317,9 @@ async function upgrade(invocation: Invocation): Promise<ExitCode> {
   if (source === undefined)
     throw usage('specify the image with --source REF, or upgrade all nodes with `muster rollout start`')
   drainMsOf(invocation)
-  keepHeapSmall()
   const { runUpgrade, readSlots } = await import('../../os/install/commands.ts')
   const { healthBaseline } = await import('../../os/boot/health.ts')
+  keepHeapSmall()
   const root = rootOf(invocation)
   const recovery = flags.isSet('recovery')
   if (recovery && flags.isSet('reboot'))

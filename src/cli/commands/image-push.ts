@@ -41,9 +41,9 @@ docs/guides/registries.md.`,
 
 async function push(invocation: Invocation): Promise<void> {
   const { words, flags, terminal, signal, site } = invocation
-  keepHeapSmall()
   const { pushImage } = await import('../../os/install/push-image.ts')
   const { signingKey } = await import('../../os/image/signing.ts')
+  keepHeapSmall()
   const given = flags.text('image')
   if (given !== undefined && flags.isSet('arch'))
     throw usage('--arch selects the output of a build, and cannot be used with --image')

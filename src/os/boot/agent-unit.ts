@@ -16,10 +16,7 @@ export const configuredLines: readonly string[] = [
  */
 export function agentUnit(): string {
   const unit = embeddedText(new URL('../rootfs/usr/lib/systemd/system/muster.service', import.meta.url))
-  return withoutEarlyBoot(unit, ['After=network.target', ...configuredLines]).replace(
-    systemPaths.compiled,
-    '/var/cache/muster',
-  )
+  return withoutEarlyBoot(unit, ['After=network.target', ...configuredLines])
 }
 
 /**

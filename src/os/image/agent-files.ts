@@ -1,7 +1,5 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join, sep } from 'node:path'
-import { systemPaths } from '../model/layout.ts'
-import { MusterError } from '../../errors/index.ts'
+import { dirname, join, sep } from 'node:path'
 import { embeddedText } from '../../system/embedded-text.ts'
 import { withoutSymbols } from './elf.ts'
 import { runProgram } from './run.ts'
@@ -16,6 +14,7 @@ import { type Component, npmComponent } from './sbom/components.ts'
 
 /** Where an image has muster's files. `launcher.sh` runs `muster.js` there. */
 const library = 'usr/lib/muster'
+const parts = `${library}/muster.parts`
 
 /** Node runs the program in its own file if this mark is followed by `:1` (Node's documentation, "SEA"). */
 export const seaFuse = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'
@@ -51,8 +50,9 @@ export async function agentFiles(
     mkdirSync(dirname(join(work, path)), { recursive: true })
     writeFileSync(join(work, path), content, { mode })
   }
+  const content = await compiledParts(kit, work, architecture)
   return {
-    entries: [...entries, ...(await compiledFiles(kit, work, architecture))],
+    entries: entries.map((entry) => (entry.path === parts ? { ...entry, content } : entry)),
     components: [...kit.components, ...native.components],
   }
 }
@@ -73,34 +73,15 @@ async function machineCode(
   return { node, native }
 }
 
-/** Smaller files in V8's cache are the one-line modules of `scripts/precompile.ts`, not the program. */
-const compiledBytesMin = 10_000
-
-/** V8's code cache of the bundle. Without it, a slow machine would compile for seconds whenever a command starts. */
-async function compiledFiles(
-  kit: ImageKit,
-  work: string,
-  architecture: Architecture,
-): Promise<readonly NewEntry[]> {
-  const [directory, script] = [join(work, 'compiled'), join(work, 'precompile.mts')]
+/** The program's parts with the bytecode of the image's Node. A slow machine would otherwise compile for seconds. */
+async function compiledParts(kit: ImageKit, work: string, architecture: Architecture): Promise<Buffer> {
+  const script = join(work, 'precompile.mjs')
   writeFileSync(script, kit.precompile)
-  const program = `/${library}/muster.js`
   const node = emulated(architecture, [join(work, 'usr/bin/node')])
-  const command = [...node, '--random-seed=1', script, join(work, program), program]
-  await runProgram(command, { environment: { NODE_COMPILE_CACHE: directory } })
-  const kept = readdirSync(directory, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => ({ folder: basename(entry.parentPath), path: join(entry.parentPath, entry.name) }))
-    .filter(({ path }) => statSync(path).size >= compiledBytesMin)
-  const [found] = kept
-  if (found === undefined || kept.length > 1)
-    throw new MusterError('ERR_IMAGE_CONTENT', {
-      detail: `the V8 code cache has ${kept.length} programs instead of one`,
-    })
-  // The folder is named after Node's version, V8's, and the user who compiled; in the image that is root.
-  const folder = found.folder.replace(/-\d+$/, '-0')
-  const place = `${systemPaths.compiled.slice(1)}/${folder}/${basename(found.path)}`
-  return [{ path: place, kind: 'file', mode: 0o644, content: readFileSync(found.path) }]
+  await runProgram([...node, '--random-seed=1', script, join(work, parts)], {
+    environment: { NODE_OPTIONS: '' },
+  })
+  return readFileSync(join(work, parts))
 }
 
 /** koffi's binary for a platform. The components include Node. */

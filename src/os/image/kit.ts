@@ -22,7 +22,7 @@ export interface ImageKit extends ProgramFiles {
   readonly pins: Pins
   /** In the forms that come with Node and without npm: koffi's binary for their own architecture. */
   readonly native?: ProgramFiles
-  /** The text of `scripts/precompile.ts`. */
+  /** The bundle of `scripts/program/precompile.ts`. */
   readonly precompile: string
   /** Time of the commit. */
   readonly epochSeconds: number

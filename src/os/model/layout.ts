@@ -145,8 +145,6 @@ export const systemPaths = {
   headerLock: '/run/muster/header.lock',
   /** JSON, in a signed image: its signer, and the keys that it replaces. */
   secureBoot: '/usr/lib/muster/secure-boot.json',
-  /** V8's code cache of the program, made with the image: no machine compiles it again. */
-  compiled: '/usr/lib/muster/compiled',
   /** The boot loader that a good image installs if the ESP has an older one. */
   loader: '/usr/lib/muster/loader.efi',
   /** os-release of the image: IMAGE_ID=muster, IMAGE_VERSION, MUSTER_EPOCH. */

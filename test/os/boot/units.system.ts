@@ -39,9 +39,6 @@ describe('the units of the image', () => {
     expect(lines('muster-install.service', 'ConditionPathExists')).toEqual([systemPaths.live])
     expect(lines('muster-health.service', 'ExecStopPost')[0]?.split(' ').at(-1)).toBe(systemPaths.esp)
     expect(lines('muster-device.service', 'ExecStart')[0]).toContain(` dev ${overlayDeviceName} `)
-    expect(lines('muster.service', 'Environment')).toContain(`NODE_COMPILE_CACHE=${systemPaths.compiled}`)
-    const launcher = readFileSync(new URL('../../../src/os/image/launcher.sh', import.meta.url), 'utf8')
-    expect(launcher).toContain(`NODE_COMPILE_CACHE=${systemPaths.compiled} `)
     expect(files.filter(({ mode }) => mode === 0o755).map(({ path }) => path)).toEqual([
       `${systemPaths.earlyPrograms}/systemctl`,
       '/usr/lib/muster/wifi',
