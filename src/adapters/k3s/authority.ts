@@ -60,6 +60,14 @@ export async function makeAuthority(layout: K3sLayout, grant: number, now: Date)
 /** Writes new CAs and a new key for service accounts to a directory. Returns the hash of the server CA. */
 export async function writeAuthorities(tls: string, now: Date): Promise<string> {
   await mkdir(join(tls, 'etcd'), { recursive: true, mode: 0o700 })
+  // Another thread finds the primes meanwhile.
+  const [serviceKey, serverCa] = await Promise.all([serviceAccountKey(), writeCertificates(tls, now)])
+  await writeDurably(join(tls, 'service.key'), serviceKey, 0o600)
+  return hashOfCa(serverCa)
+}
+
+/** Returns the server CA. */
+async function writeCertificates(tls: string, now: Date): Promise<string> {
   // Imported only here: the library is large, and only one machine of a cluster needs it, once.
   const { selfSigned } = await import('./self-signed.ts')
   let serverCa = ''
@@ -69,8 +77,7 @@ export async function writeAuthorities(tls: string, now: Date): Promise<string> 
     await writeDurably(join(tls, `${name}.crt`), certificate, 0o644)
     await writeDurably(join(tls, `${name}.key`), key, 0o600)
   }
-  await writeDurably(join(tls, 'service.key'), await serviceAccountKey(), 0o600)
-  return hashOfCa(serverCa)
+  return serverCa
 }
 
 /** Notes in a `server` directory that it is complete for a grant. */
