@@ -16,8 +16,11 @@ import { type Component, npmComponent } from './sbom/components.ts'
 const library = 'usr/lib/muster'
 const parts = `${library}/muster.parts`
 
-/** Node runs the program in its own file if this mark is followed by `:1` (Node's documentation, "SEA"). */
-export const seaFuse = 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2'
+/**
+ * Node runs the program in its own file if this mark is followed by `:1` (Node's documentation, "SEA"). The executable
+ * may contain it only once, so it is not spelled out here.
+ */
+export const seaFuse: string = 'NODE SEA FUSE fce680ab2cc467b6e072b8b5df1996b2'.split(' ').join('_')
 
 /** muster's part of an image. */
 export interface AgentFiles {
