@@ -31,7 +31,6 @@ export async function bundleCommand(
       minify: true,
       comments: { legal: true },
       entryFileNames: firstPart,
-      // Without hashes, a part changes only with its own code, and an image upgrade transfers less.
       chunkFileNames: '[name].js',
     },
   })

@@ -14,6 +14,9 @@ export const configFlags: Readonly<Record<'config' | 'root', Flag>> = {
   root: { type: 'string', mayBeEmpty: true, value: 'DIR', summary: 'prefix for all paths of the machine' },
 }
 
+/** For about this long after its start, the agent loads more code: for links, the plan and k3s. */
+const loadsMs = 10_000
+
 /** Work that a stopped agent has left behind gets this long. The next start repeats it. */
 const lingerMs = 500
 
@@ -63,7 +66,7 @@ Logs every state change to stderr. Normally started by systemd.`,
         k3sPath: k3s && (await k3sFile(k3s, 'program', invocation)),
         services: flags.text('services') === 'process' ? 'process' : 'systemd',
         program: thisProgram(),
-        onStarted: settleHeap,
+        onStarted: () => void setTimeout(settleHeap, loadsMs).unref(),
         logFormat: format === 'json' ? 'json' : 'text',
       },
       signal,

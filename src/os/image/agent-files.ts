@@ -82,7 +82,7 @@ async function compiledParts(kit: ImageKit, work: string, architecture: Architec
   writeFileSync(script, kit.precompile)
   const node = emulated(architecture, [join(work, 'usr/bin/node')])
   await runProgram([...node, '--random-seed=1', script, join(work, parts)], {
-    environment: { NODE_OPTIONS: '' },
+    environment: { NODE_OPTIONS: '', NODE_COMPILE_CACHE: '' },
   })
   return readFileSync(join(work, parts))
 }
