@@ -5,7 +5,7 @@
 // `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
 // `registry`, which needs docker-registry and skopeo.
-// `--wireguard-go` names a newer one.
+// `--wireguard-go` names a newer one. `formation` needs curl.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
 // an error; one that misses its goal is not.
 import { spawnSync } from 'node:child_process'
@@ -36,6 +36,7 @@ import { measureRollOut } from './bench/roll-out.ts'
 import { measureSimulator } from './bench/simulator.ts'
 import { measureSite } from './bench/site.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
+import { releasedProgram } from '../test/lab/support/release.ts'
 
 const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as const
 const measurements = [
@@ -119,11 +120,7 @@ process.stdout.write(`took ${((performance.now() - begin) / 60_000).toFixed(1)} 
 async function measureStart(): Promise<void> {
   const starts = 4 * runs
   figures.push(
-    {
-      ...(await measureAgentStart(bundle, 'agent: first start until it listens, bundle', starts)),
-      goal: { of: 'p50', most: 0.25 },
-    },
-    await measureAgentStart(source, 'agent: first start until it listens, source', runs),
+    ...(await measureAgentStart(bundle, released(), starts)),
     measureCommand(bundle, '`muster version`, bundle', starts),
     measureCommand(source, '`muster version`, source', runs),
   )
@@ -140,8 +137,16 @@ async function measureClusters(): Promise<void> {
     if (isWanted('leader')) parts.push('leader')
     process.stdout.write(`cluster ${run} of ${needed}, ${load()}\n`)
     await clusters.measure(`bench-${run}`, bundle, parts, idleSeconds)
+    if (isWanted('formation')) await clusters.measureScript(`bench-script-${run}`)
   }
+  if (isWanted('idle')) await clusters.measureRelease('bench-released', released(), idleSeconds)
   figures.push(...clusters.figures(idleSeconds))
+}
+
+function released(): string {
+  const program = releasedProgram('0.3.0')
+  if (program === undefined) throw new Error('0.3.0 is not in this checkout: run `git fetch --unshallow`')
+  return program
 }
 
 function isWanted(name: string): boolean {

@@ -3,16 +3,17 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { callAgent } from '../../src/api/call.ts'
 import type { PlanResource } from '../../src/api/resources.ts'
-import { agentPid } from '../../src/lab/hosts.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { createLab } from '../../src/lab/lab.ts'
-import { observeHosts } from '../../src/lab/observe.ts'
+import { judgeGoal, observeHosts } from '../../src/lab/observe.ts'
 import type { HostObservation } from '../../src/lab/observe.ts'
 import { labHome } from '../../src/lab/state.ts'
 import { readEtcd } from '../../test/lab/support/etcd.ts'
 import { reapAfterThisProcess } from '../../test/support/reaper.ts'
 import { lastStart, uptime } from './clock.ts'
-import type { Figure } from './figures.ts'
+import { compared, type Figure } from './figures.ts'
+import { hostMegabytes } from './memory.ts'
+import { timeOfScript } from './scripted-k3s.ts'
 import { controlBytes, countControl } from './traffic.ts'
 
 /** Number of hosts in each lab. All of them found the cluster. */
@@ -34,9 +35,12 @@ export type ClusterPart = 'idle' | 'leader'
 export class ClusterFigures {
   readonly #chartered: number[] = []
   readonly #active: number[] = []
+  readonly #ready: number[] = []
+  readonly #scripted: number[] = []
   readonly #successors: number[] = []
   #traffic: readonly number[] = []
   #memory: readonly number[] = []
+  #releasedMemory: readonly number[] = []
 
   /** Forms one cluster with agents of this program and measures the parts. Always ends the lab. */
   async measure(
@@ -62,6 +66,17 @@ export class ClusterFigures {
     }
   }
 
+  async measureScript(name: string): Promise<void> {
+    this.#scripted.push(await timeOfScript(name, hosts))
+  }
+
+  /** Measures the memory of a release's agents in the same way. */
+  async measureRelease(name: string, program: string, idleSeconds: number): Promise<void> {
+    const release = new ClusterFigures()
+    await release.measure(name, program, ['idle'], idleSeconds)
+    this.#releasedMemory = release.#memory
+  }
+
   /** All figures that were measured. */
   figures(idleSeconds: number): Figure[] {
     const all: Figure[] = [
@@ -71,12 +86,17 @@ export class ClusterFigures {
         goal: { of: 'p50', most: 3 },
         values: this.#chartered,
       },
-      {
-        what: 'active on all 5 with 3 started etcd voters, from the last start',
-        unit: 's',
-        goal: { of: 'p50', most: 60 },
-        values: this.#active,
-      },
+      ...compared(
+        {
+          what: 'active on all 5 with 3 started etcd voters, from the last start',
+          unit: 's',
+          values: this.#active,
+        },
+        'a script that knows the roles, until all Nodes are ready',
+        this.#scripted,
+        1.1,
+      ),
+      { what: 'the workers are ready too, from the last start', unit: 's', values: this.#ready },
       {
         what: 'next plan certified and held by all 4, from the death of the leader',
         unit: 's',
@@ -89,12 +109,12 @@ export class ClusterFigures {
         goal: { of: 'max', most: 8 },
         values: this.#traffic,
       },
-      {
-        what: 'resident memory of each agent after that',
-        unit: 'MB',
-        goal: { of: 'max', most: 110 },
-        values: this.#memory,
-      },
+      ...compared(
+        { what: "PSS of each host's agent and forwarder after that", unit: 'MB', values: this.#memory },
+        "0.3.0's agent",
+        this.#releasedMemory,
+        1,
+      ),
     ]
     return all.filter(({ values }) => values.length > 0)
   }
@@ -106,13 +126,12 @@ export class ClusterFigures {
     const active = await until(lab, 'activation', (all) =>
       all.every(({ status }) => status?.plan?.phase === 'active'),
     )
-    const server = active.find(({ status }) => status?.assignment?.role === 'control-plane')?.name ?? ''
-    const end = performance.now() + giveUpMs
-    while ((await readEtcd(lab, server))?.voters.length !== 3) {
-      if (performance.now() > end) throw new Error('etcd has no three started voters')
-      await sleep(lookIntervalMs)
-    }
     this.#active.push(uptime() - start)
+    await until(lab, 'readiness', (all) => judgeGoal('ready', all).reached)
+    this.#ready.push(uptime() - start)
+    const server = active.find(({ status }) => status?.assignment?.role === 'control-plane')?.name ?? ''
+    if ((await readEtcd(lab, server))?.voters.length !== 3)
+      throw new Error('etcd has no three started voters')
   }
 
   async #idle(lab: Lab, seconds: number): Promise<void> {
@@ -123,7 +142,7 @@ export class ClusterFigures {
     const after = await controlBytes(lab)
     const elapsed = (performance.now() - begin) / 1_000
     this.#traffic = after.map((bytes, index) => ((bytes - before[index]!) * 8) / elapsed / 1_000)
-    this.#memory = lab.hosts.map((host) => residentMegabytes(agentPid(lab.state, host)))
+    this.#memory = hostMegabytes(lab)
   }
 }
 

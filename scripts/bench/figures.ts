@@ -55,3 +55,14 @@ function rounded(value: number): string {
   if (value >= 100) return value.toFixed(0)
   return value >= 10 ? value.toFixed(1) : value.toFixed(2)
 }
+
+/** A figure, its peer's, and the ratio of their medians, which has the goal. */
+export function compared(own: Figure, peer: string, values: readonly number[], most: number): Figure[] {
+  if (own.values.length === 0 || values.length === 0) return [own]
+  const ratio = median(own.values) / median(values)
+  return [
+    own,
+    { what: `  ${peer}`, unit: own.unit, values },
+    { what: '  ratio', unit: '×', goal: { of: 'p50', most }, values: [ratio] },
+  ]
+}

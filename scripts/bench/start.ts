@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { newNetwork } from '../../src/client/operator.ts'
 import { defaults } from '../../src/config/index.ts'
 import { labCloudConfig } from '../../src/lab/cloud-config.ts'
-import type { Figure } from './figures.ts'
+import { scratchDirectory } from '../../src/system/disposable.ts'
+import { compared, type Figure } from './figures.ts'
 
 /** An agent that takes longer than this counts as one that does not start. */
 const giveUpMs = 60_000
@@ -15,10 +16,20 @@ const giveUpMs = 60_000
  * Measures first starts of an agent, each with an empty disk and in its own network namespace: from the exec of Node
  * until the agent says that it is up. It does so when its ports are open, before it notifies systemd.
  */
-export async function measureAgentStart(program: string, what: string, runs: number): Promise<Figure> {
-  const values: number[] = []
-  for (let run = 0; run < runs; run++) values.push(await startOnce(program))
-  return { what, unit: 's', values }
+export async function measureAgentStart(program: string, released: string, runs: number): Promise<Figure[]> {
+  using cache = scratchDirectory(join(tmpdir(), 'muster-bench-'))
+  // As in that release's image.
+  spawnSync(process.execPath, [released, 'version'], { env: { NODE_COMPILE_CACHE: cache.path } })
+  const [values, plain, cached]: [number[], number[], number[]] = [[], [], []]
+  for (let run = 0; run < runs; run++) {
+    values.push(await startOnce(program))
+    plain.push(await startOnce(released))
+    cached.push(await startOnce(released, cache.path))
+  }
+  return [
+    ...compared({ what: 'agent: first start until it listens', unit: 's', values }, '0.3.0', plain, 0.5),
+    { what: '  0.3.0 with a compile cache', unit: 's', values: cached },
+  ]
 }
 
 /** Measures a command that does almost nothing, from start to end. */
@@ -32,7 +43,7 @@ export function measureCommand(program: string, what: string, runs: number): Fig
   return { what, unit: 's', values }
 }
 
-async function startOnce(program: string): Promise<number> {
+async function startOnce(program: string, cache = ''): Promise<number> {
   const root = mkdtempSync(join(tmpdir(), 'muster-bench-'))
   try {
     for (const directory of ['etc/muster', 'run', 'var/lib'])
@@ -44,13 +55,13 @@ async function startOnce(program: string): Promise<number> {
       join(root, 'etc/muster/config.yaml'),
       labCloudConfig({ token, expect: 5, controlPlane: 3, mdns: true, peers: [] }),
     )
-    return await timeUntilUp(program, root)
+    return await timeUntilUp(program, root, cache)
   } finally {
     rmSync(root, { recursive: true, force: true })
   }
 }
 
-async function timeUntilUp(program: string, root: string): Promise<number> {
+async function timeUntilUp(program: string, root: string, cache: string): Promise<number> {
   const user = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user']
   const network =
     'ip link set lo up && ip link add eth0 type veth peer name far && ip link set far up && ' +
@@ -59,7 +70,7 @@ async function timeUntilUp(program: string, root: string): Promise<number> {
   const child = spawn(
     'unshare',
     ['--net', ...user, 'sh', '-c', network, 'sh', ...agent, '--k3s', '/none', '--log-format', 'json'],
-    { stdio: ['ignore', 'pipe', 'pipe'] },
+    { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, NODE_COMPILE_CACHE: cache } },
   )
   const ended = once(child, 'exit')
   const deadline = setTimeout(() => child.kill('SIGKILL'), giveUpMs)
