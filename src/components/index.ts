@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { setImmediate } from 'node:timers/promises'
 import { createCrypto, tokenPrimitives } from '../adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../adapters/crypto/identity.ts'
 import { runProgram } from '../adapters/exec.ts'
@@ -253,9 +252,9 @@ export async function createComponents(init: ComponentsInit): Promise<Components
     const [{ port: overlayPort, publicKey: overlayKey }, [{ createNetwork }, { linkKeys }]] =
       await Promise.all([
         overlay.start(),
-        setImmediate().then(() =>
-          Promise.all([import('../adapters/libp2p/index.ts'), import('./link-keys.ts')]),
-        ),
+        realTime
+          .sleep(0)
+          .then(() => Promise.all([import('../adapters/libp2p/index.ts'), import('./link-keys.ts')])),
       ])
     const probingWarning = enableMtuProbing()
     if (probingWarning !== undefined) logger.warn({ reason: 'NoMtuProbing' }, probingWarning)

@@ -235,6 +235,7 @@ function checkHttp(file: string, text: string): Violation[] {
 
 /** The waits outside the runtime, by file below `src/agent`. Each ends with the request or the step that began it. */
 const waits: Readonly<Record<string, readonly string[]>> = {
+  'src/components/index.ts': ["the forwarder's launch, before libp2p loads"],
   'agent.ts': ['the event loop, whose failure must end the process', 'a write that blocks it'],
   'chunk-fetcher.ts': ['a slow peer', 'the next round for a chunk'],
   'failed-starts.ts': ['the exit after a failed start'],
