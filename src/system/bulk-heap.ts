@@ -21,9 +21,14 @@ export function noteBulkBytes(bytes: number): void {
 }
 
 function restoreLimits(): void {
-  if (movedBytes >= largeBytes) {
-    setFlagsFromString('--optimize-for-size')
-    setFlagsFromString('--heap-growing-percent=15')
-  }
+  const wasLarge = movedBytes >= largeBytes
   movedBytes = 0
+  if (wasLarge) limitHeap()
+}
+
+/** Lets the heap grow only in small steps: now, or when the current large transfer ends. */
+export function limitHeap(): void {
+  if (movedBytes >= largeBytes) return
+  setFlagsFromString('--optimize-for-size')
+  setFlagsFromString('--heap-growing-percent=15')
 }

@@ -1,5 +1,6 @@
 import { flushCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
+import { limitHeap } from './bulk-heap.ts'
 
 /**
  * For commands that stream an image. V8 frees buffers only when its young generation is full, and by default lets that grow
@@ -18,8 +19,7 @@ export function settleHeap(): void {
   flushCompileCache()
   // V8 shrinks the young generation when the process is idle. From then on, it stays at 2 MB instead of growing to 48.
   setFlagsFromString('--semi-space-growth-factor=1')
-  setFlagsFromString('--optimize-for-size')
-  setFlagsFromString('--heap-growing-percent=15')
   // With so small a space, waking other threads costs more than the collection.
   setFlagsFromString('--no-parallel-scavenge')
+  limitHeap()
 }
