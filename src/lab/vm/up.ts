@@ -210,7 +210,15 @@ async function provideIso(
 function newConfig(
   directory: string,
   name: string,
-  { nodes = vmDefaults.nodes, expect = nodes, k3s = true, more = '', install = '', secureBoot }: VmOptions,
+  {
+    nodes = vmDefaults.nodes,
+    expect = nodes,
+    k3s = true,
+    more = '',
+    install = '',
+    secureBoot,
+    dataDiskBytes = [],
+  }: VmOptions,
   accelerator: Accelerator,
 ): string {
   const isSlow = accelerator === 'tcg'
@@ -221,7 +229,7 @@ function newConfig(
 # The same bytes on every machine of this lab.
 install:
   auto: true
-  device: auto
+  device: ${dataDiskBytes.length === 0 ? 'auto' : '/dev/vda'}
   reboot: true
 ${secureBoot === true ? '  encrypt: tpm\n' : ''}${install}muster:
   token: ${token}
@@ -235,7 +243,7 @@ const noK3s = `  k3s:
 `
 
 /** etcd, whose messages all pass through the overlay, must not take a busy leader for dead. */
-const etcdPatience = `  k3s:
+export const etcdPatience = `  k3s:
     server_args:
       - --etcd-arg=heartbeat-interval=2000
       - --etcd-arg=election-timeout=20000
@@ -245,7 +253,7 @@ const etcdPatience = `  k3s:
  * Slower timers for emulated machines, which run JavaScript much more slowly. They should spend little time on probing
  * each other.
  */
-const patience = `  timers:
+export const patience = `  timers:
     probe_interval: 10s
     probe_timeout: 5s
     gossip_interval: 1s

@@ -18,12 +18,12 @@ const restMsMax = 15_000
 
 /** Runs a test on emulated machines of its own, which are always removed afterwards. */
 export async function withVms(
-  options: Omit<VmOptions, 'inject'>,
+  options: Omit<VmOptions, 'inject'> & Partial<VmOptions>,
   test: (lab: VmLab) => Promise<void>,
 ): Promise<void> {
   const inject = async (iso: string, config: string): Promise<void> => injectConfig(iso, config)
   const dismiss = reapAfterThisProcess(vmHome.directoryOf(options.name ?? vmDefaults.name))
-  const lab = await createVmLab({ ...options, inject })
+  const lab = await createVmLab({ inject, ...options })
   try {
     await test(lab)
   } finally {
