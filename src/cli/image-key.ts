@@ -1,13 +1,21 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { MusterError } from '../errors/index.ts'
-import type { Invocation } from './command.ts'
+import type { Invocation, Terminal } from './command.ts'
+import { readIfPossible } from '../system/files.ts'
+import { giveToCaller, makeOutput } from './image-output.ts'
 
-/** The key that signs this user's images outside a site folder. */
-export function userKeyPath(environment: Invocation['terminal']['environment']): string {
-  const home = environment['XDG_CONFIG_HOME'] || join(environment['HOME'] || homedir(), '.config')
-  return join(home, 'muster', 'signing.key')
+/** The key that signs this user's images outside a site folder. It is the same with and without sudo. */
+function userKeyPath({ environment }: Terminal): string {
+  const caller = process.getuid?.() === 0 ? environment['SUDO_USER'] : undefined
+  const account =
+    caller &&
+    readIfPossible('/etc/passwd')
+      ?.split('\n')
+      .find((line) => line.startsWith(`${caller}:`))
+  const home = account?.split(':')[5] || environment['HOME'] || homedir()
+  return join(environment['XDG_CONFIG_HOME'] || join(home, '.config'), 'muster', 'signing.key')
 }
 
 /**
@@ -24,10 +32,12 @@ export async function imageKeyPath(
   if (given === undefined && site !== undefined)
     throw new MusterError('ERR_SITE_IMAGE_KEY', { path: site.path('imageKey') })
   const cached = [imageCache, '.cache/image'].map((each) => join(each, 'signing.key')).find(existsSync)
-  const own = userKeyPath(terminal.environment)
-  const path = given ?? cached ?? own
-  const verb = existsSync(path) ? 'signing with' : 'created the signing key'
-  signingKey(path, mayCreate && given === undefined)
+  const path = given ?? cached ?? userKeyPath(terminal)
+  const isNew = mayCreate && given === undefined && !existsSync(path)
+  if (isNew) makeOutput(dirname(path), terminal)
+  signingKey(path, isNew)
+  if (isNew) giveToCaller([path], terminal)
+  const verb = isNew ? 'created the signing key' : 'signing with'
   const advice = cached === undefined ? 'back it up' : 'keep a copy outside the cache'
   if (given === undefined)
     terminal.stderr.write(`${verb} ${path}: ${advice}, because every upgrade needs it\n`)
