@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { MachineItem, MachineSurvey, MachineWatch } from '../../client/connect/machines.ts'
 import { unlessAborted } from '../../client/connect/site-socket.ts'
+import { pollPauseMs } from '../../client/poll-pause.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
 import { Redraw } from '../../terminal/redraw.ts'
 import { folded, formatTable } from '../../terminal/table.ts'
@@ -24,6 +25,7 @@ export async function followMachines(
   const giveUpAt = performance.now() + timeoutMs
   let apiSince: number | undefined
   for (;;) {
+    const askedAt = performance.now()
     const survey = await unlessAborted(watch.poll(), signal)
     screen.show(survey)
     const now = performance.now()
@@ -38,7 +40,13 @@ export async function followMachines(
         detail: states || survey.tried,
       })
     }
-    await unlessAborted(sleep(pollMs), signal)
+    // A poll that found no node was slow because it searched.
+    const busyMs = survey.tried === '' ? now - askedAt : 0
+    const pauseMs = pollPauseMs(pollMs, busyMs, giveUpAt - now)
+    await unlessAborted(
+      sleep(pauseMs, undefined, { signal }).catch(() => undefined),
+      signal,
+    )
   }
 }
 

@@ -6,6 +6,7 @@ import { targetText } from '../../core/status/rollout-machine.ts'
 import { hasCode, MusterError } from '../../errors/index.ts'
 import type { Session } from '../session.ts'
 import type { RolloutResult, WaitOptions } from '../types.ts'
+import { pollPauseMs } from '../poll-pause.ts'
 
 /** How long to wait for the plan that applies a request. */
 const appliedWithinMs = 10_000
@@ -74,7 +75,9 @@ export async function followRollout(
   // An agent that has never responded is not rebooting: fail immediately.
   let respondedAt = submitted === undefined ? Number.NEGATIVE_INFINITY : startedAt
   let endedAt: number | undefined
+  let tookMs = 0
   for (;;) {
+    const askedAt = performance.now()
     const rollout = await readRollout(session).catch((error: unknown) => {
       const isRebooting = error instanceof MusterError && hasCode(error, 'ERR_AGENT_UNREACHABLE', 'ERR_SSH')
       if (!isRebooting || performance.now() - respondedAt > unreachableMsMax) throw error
@@ -97,7 +100,10 @@ export async function followRollout(
         detail: detail.replace(/\.$/, ''),
       })
     }
-    await session.sleep(rollout === undefined ? retryIntervalMs : pollIntervalMs)
+    // One slow poll alone is a new connection after a reboot.
+    const pauseMs = pollPauseMs(pollIntervalMs, Math.min(tookMs, now - askedAt), startedAt + timeoutMs - now)
+    tookMs = rollout === undefined ? 0 : now - askedAt
+    await session.sleep(rollout === undefined ? retryIntervalMs : pauseMs)
   }
 }
 
