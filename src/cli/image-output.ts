@@ -1,5 +1,6 @@
-import { accessSync, constants, lchownSync, mkdirSync, statSync } from 'node:fs'
+import { accessSync, constants, mkdirSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
+import { giveToSudoUser } from '../system/sudo-user.ts'
 import type { Terminal } from './command.ts'
 
 /** Creates the directory for a build's results. Throws the system's error if it is not writable. */
@@ -12,11 +13,6 @@ export function makeOutput(directory: string, terminal: Terminal): void {
   accessSync(directory, constants.W_OK)
 }
 
-/** Under sudo, gives the calling user what was created in their own directories. List a directory before its files. */
 export function giveToCaller(paths: readonly string[], { environment }: Terminal): void {
-  if (process.getuid?.() !== 0) return
-  for (const path of paths) {
-    const { uid, gid } = statSync(dirname(path))
-    if (String(uid) === environment['SUDO_UID']) lchownSync(path, uid, gid)
-  }
+  giveToSudoUser(paths, environment)
 }

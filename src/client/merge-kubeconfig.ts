@@ -6,6 +6,7 @@ import { messageOf, MusterError } from '../errors/index.ts'
 import { exists, isCode, unlessMissing, writeDurably } from '../system/files.ts'
 import type { Environment } from '../system/proxy.ts'
 import { readSavedText } from '../system/saved-text.ts'
+import { giveToSudoUser } from '../system/sudo-user.ts'
 
 const kinds = ['cluster', 'user', 'context'] as const
 type Kind = (typeof kinds)[number]
@@ -63,7 +64,7 @@ export async function mergeKubeconfig(
   const deciding = files.find((file) => file === target || file.data['current-context'])!
   const previous = files.map(({ data }) => data['current-context']).find(Boolean)
   deciding.document.set('current-context', context)
-  for (const file of new Set([target, deciding])) await writeOwnFile(file)
+  for (const file of new Set([target, deciding])) await writeOwnFile(file, environment)
   return { path: target.path, context, previous: previous === context ? undefined : previous }
 }
 
@@ -118,14 +119,15 @@ async function readOwnFile(path: string): Promise<OwnFile> {
 }
 
 /** Takes kubectl's lock, and writes through a symbolic link. */
-async function writeOwnFile({ path, text, document }: OwnFile): Promise<void> {
+async function writeOwnFile({ path, text, document }: OwnFile, environment: Environment): Promise<void> {
   const lock = `${path}.lock`
   const merged = text.trimStart().startsWith('{')
     ? `${JSON.stringify(document, undefined, 2)}\n`
     : document.toString({ lineWidth: 0, indentSeq: /^ +- /.test(/^ *- /m.exec(text)?.[0] ?? '') })
   try {
     await using cleanup = new AsyncDisposableStack()
-    await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+    const made = await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+    if (made !== undefined) giveToSudoUser([made], environment)
     await writeFile(lock, '', { flag: 'wx' })
     cleanup.defer(() => rm(lock))
     if ((await textOf(path)) !== text) throw new Error('another program has just changed it')
@@ -133,6 +135,7 @@ async function writeOwnFile({ path, text, document }: OwnFile): Promise<void> {
     const real = (await unlessMissing(realpath(path))) ?? resolve(dirname(path), link)
     if ((await unlessMissing(stat(real)))?.isFile() === false) throw new Error('it is not a regular file')
     await writeDurably(real, merged, 0o600)
+    giveToSudoUser([real], environment)
   } catch (error) {
     const isLocked = isCode(error, 'EEXIST') && (await exists(lock))
     const detail = isLocked ? `it is locked; if no kubectl is running, delete ${lock}` : messageOf(error)

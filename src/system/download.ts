@@ -11,6 +11,8 @@ export interface DownloadOptions {
   readonly signal: AbortSignal
   /** Receives one line before each wait for a retry. */
   readonly say?: ((line: string) => void) | undefined
+  /** Refuses a redirect to plain HTTP, for a file that only TLS vouches for. */
+  readonly staysOnHttps?: boolean
 }
 
 export interface Download {
@@ -60,6 +62,8 @@ async function follow(url: URL, options: DownloadOptions, redirects = 0): Promis
   response.destroy()
   if (redirects === redirectsMax) throw new Error(`${url.host} redirects too often`)
   const next = new URL(location, url)
+  if (options.staysOnHttps && next.protocol !== 'https:')
+    throw new Error(`${url.host} redirects to plain HTTP`)
   if (next.origin === url.origin) Object.assign(next, { username: url.username, password: url.password })
   return follow(next, options, redirects + 1)
 }

@@ -1,18 +1,20 @@
 // Proves that `muster init` makes a complete folder or nothing, and that commands in it need no flags for its files.
 import {
   existsSync,
+  lchownSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { runCommandLine } from '../../src/cli/run.ts'
 import { createFolder } from '../../src/client/folder/create.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
@@ -88,6 +90,8 @@ it('overwrites no folder and no key', async () => {
 it.each([
   ['--k3s', '1.36'],
   ['--base', 'missing.iso'],
+  ['--base', 'https://me:secret@example.com/a.base'],
+  ['--base', 'https://example.com/a.base?signature=secret'],
   ['--signing-key', 'missing.pem'],
   ['--api-address', 'x y'],
   ['--name', 'n'.repeat(300)],
@@ -168,3 +172,32 @@ it('follows the Secure Boot keys that replace its own', async () => {
   await inFolder('image', 'keys', second, '--replaces', first, '--microsoft', 'none')
   expect([existsSync(first), site.existing('secureBoot')]).toEqual([true, second])
 })
+
+it.each(['operator.pem', 'site.yaml'])('puts no key into %s of the folder', async (name) => {
+  expect((await init('--operator-key', join(site.directory, name))).stderr).toContain('must end in .key')
+})
+
+it('asks the agent that a flag names for the site of a voucher', async () => {
+  await init()
+  const socket = join(directory, 'missing.sock')
+  expect(await inFolder('voucher', 'new', '--machines', '9', '--socket', socket)).toMatchObject({
+    stdout: '',
+    stderr: expect.stringContaining(socket),
+  })
+})
+
+it.skipIf(process.getuid?.() !== 0)(
+  "takes another user's folder only under their sudo, and leaves it theirs (needs root)",
+  async () => {
+    await init()
+    const [user, link] = [65_534, join(directory, 'muster-site.json')]
+    symlinkSync(site.path('config'), link)
+    for (const path of [site.directory, site.path('settings'), link]) lchownSync(path, user, user)
+    expect(SiteFolder.around(site.directory)).toBeUndefined()
+    vi.stubEnv('SUDO_UID', String(user))
+    onTestFinished(() => void vi.unstubAllEnvs())
+    expect(SiteFolder.around(site.directory)).toEqual(site)
+    await site.changeSettings({ k3s: 'none' })
+    expect(statSync(site.path('settings')).uid).toBe(user)
+  },
+)

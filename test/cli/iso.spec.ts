@@ -12,7 +12,8 @@ import { report } from '../../src/cli/run.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import { trustImageKeys } from '../../src/os/disk/image-keys.ts'
 import { openImageSource } from '../../src/os/disk/image-source.ts'
-import { keyText } from '../../src/os/image/base/header.ts'
+import { encodeHeader, keyText } from '../../src/os/image/base/header.ts'
+import { openBase } from '../../src/os/image/base/read-base.ts'
 import { openMedia } from '../../src/os/image/media.ts'
 import { signingKey, type SigningKey } from '../../src/os/image/signing.ts'
 import { openImage } from '../../src/os/install/open-image.ts'
@@ -88,6 +89,10 @@ it.each<[string, () => unknown]>([
   ['another kind of file', edited(() => '<html>')],
   ['does not exist', () => rmSync(base)],
   ['for arm64, not amd64', () => smallBase(site, { architecture: 'aarch64' })],
+  [
+    'architecture needs',
+    () => writeFileSync(base, encodeHeader({ architecture: 'riscv64' } as never, publisherKey)),
+  ],
   ['has no k3s', () => smallBase(site, { k3s: '' })],
   ['ERR_SITE_IMAGE_KEY', () => rmSync(at('secrets/image.key'))],
 ])('says "%s", and keeps the previous ISO', async (reason, spoil) => {
@@ -100,6 +105,19 @@ it.each<[string, () => unknown]>([
 it('ignores no flag of a build', async () => {
   for (const flag of ['--wifi', '--epoch=2', '--k3s=v1.36.3', '--secure-boot=keys'])
     expect(await iso(flag)).toMatchObject({ code: 2, stderr: expect.stringContaining('--base none') })
+})
+
+it('makes no unsigned ISO while the Secure Boot keys are missing', async () => {
+  writeFileSync(at('muster-site.json'), JSON.stringify({ name: 'shop', base, secureBoot: 'unplugged' }))
+  expect(await iso()).toMatchObject({ code: 2, stderr: expect.stringContaining('Secure Boot') })
+})
+
+it('follows no redirect to plain HTTP for a base that only TLS vouches for', async () => {
+  await using server = createServer((_, response) => response.writeHead(302, { location: '/b' }).end())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/a`
+  const options = { environment: {}, signal: new AbortController().signal, staysOnHttps: true }
+  await expect(openBase(url, { ...options, architecture: 'x86_64' })).rejects.toThrow('plain HTTP')
 })
 
 it('leaves nothing after ^C', async () => {

@@ -209,7 +209,8 @@ async function newVoucher(invocation: Invocation): Promise<void> {
   const { isTokenOf, saveSecrets } = await import('../../client/folder/config.ts')
   const { usableConfig } = await import('../../client/folder/tokens.ts')
   // The folder's token will do, so that an expired voucher can be renewed before any machine runs.
-  const ofFolder = site && host === undefined ? usableConfig(site).token : undefined
+  const namesAgent = host !== undefined || flags.isSet('socket') || flags.isSet('root')
+  const ofFolder = site && !namesAgent ? usableConfig(site).token : undefined
   const token = file === undefined ? ofFolder : readSavedText(file === '-' ? 0 : file)
   const client = await clientOf(invocation)
   const voucher = await client.createVoucher({ ...optionsOf(invocation), machines, until, token })

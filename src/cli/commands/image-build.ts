@@ -106,7 +106,7 @@ export const buildFlags: Readonly<Record<string, Flag>> = {
   'secure-boot': {
     type: 'string',
     value: 'DIR',
-    inSite: (site, typed) => (typed.isSet('as-base') ? undefined : site.existing('secureBoot')),
+    inSite: (site, typed) => (typed.isSet('as-base') ? undefined : site.secureBootKeys()),
     summary: 'sign for Secure Boot with the keys from `muster image keys`',
   },
   compression: {

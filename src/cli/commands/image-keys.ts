@@ -47,7 +47,7 @@ async function createKeys({ flags, words, terminal, site }: Invocation): Promise
       return from === undefined ? fetchMicrosoftCertificates(say) : readMicrosoftCertificates(from)
     },
   })
-  const current = site?.existing('secureBoot')
+  const current = site?.secureBootKeys()
   const isOwn =
     site !== undefined &&
     (current === undefined ||

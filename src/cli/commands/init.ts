@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
-import { basename, join, relative, resolve } from 'node:path'
+import { basename, isAbsolute, join, relative, resolve } from 'node:path'
 import type { GivenKeys } from '../../client/folder/adopt.ts'
 import type { NewFolder } from '../../client/folder/create.ts'
 import { layout, SiteFolder } from '../../client/folder/site-folder.ts'
@@ -60,11 +60,18 @@ async function init(invocation: Invocation): Promise<void> {
   await requireEmpty(site)
   const keys = { imageKey: flags.text('signing-key'), secureBoot: flags.text('secure-boot') }
   const base = flags.text('base')
-  const source = base === undefined || /^(https?|oci):/.test(base) ? base : existingPath('base', base)
+  const source = base && baseOf(base)
   const draft = await (flags.isSet('config') ? adopt : create)(invocation, site, keys)
   await createFolder(
     site,
-    { ...draft, settings: { ...draft.settings, ...(source && { base: source }) } },
+    {
+      ...draft,
+      settings: {
+        ...draft.settings,
+        ...(source && { base: source }),
+        ...(keys.secureBoot && { secureBoot: layout.secureBoot }),
+      },
+    },
     signal,
   )
   terminal.stderr.write(`Created ${site.directory}. Back it up: its keys cannot be recreated.
@@ -79,14 +86,17 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
   const name = typed.flags.text('name') ?? basename(site.directory)
   const flags = typed.flags.with('name', name).with('with', typed.flags.text('with') ?? 'iso')
   const invocation = { ...typed, flags }
+  const keyPath = resolve(flags.text('key') ?? join(site.directory, layout.operatorKey))
+  const inFolder = relative(site.directory, keyPath)
+  const isOutside = inFolder.startsWith('..') || isAbsolute(inFolder)
+  if (!isOutside && !inFolder.endsWith('.key'))
+    throw usage('--operator-key: inside the folder, its name must end in .key, so that Git ignores it')
   using asker = askerOf(invocation)
   const { text, operatorKey, method, isEncrypted } = await askForSite(invocation, asker, layout.config)
   const question = 'Which k3s goes on the ISO: a version, a path, or `none`?'
   // A base image brings its own.
-  const hasK3s = flags.isSet('k3s') || (method === 'iso' && !flags.isSet('base'))
+  const hasK3s = flags.isSet('k3s') || (method === 'iso' && (flags.text('base') ?? 'none') === 'none')
   const k3s = hasK3s && k3sOf(await asker.ask({ flag: 'k3s', question, usual: k3sVersion, isOptional: true }))
-  const keyPath = resolve(flags.text('key') ?? join(site.directory, layout.operatorKey))
-  const inFolder = relative(site.directory, keyPath)
   const steps = [
     flags.isSet('relay') && "  muster relay key           prints the line for the relay's --keys file",
     isEncrypted &&
@@ -101,7 +111,7 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
     settings: {
       name,
       ...(k3s && { k3s }),
-      ...(flags.isSet('key') && { operatorKey: inFolder.startsWith('..') ? keyPath : inFolder }),
+      ...(flags.isSet('key') && { operatorKey: isOutside ? keyPath : inFolder }),
     },
     config: text,
     nextSteps: steps.filter(Boolean).join('\n'),
@@ -130,6 +140,14 @@ async function adopt({ flags, terminal }: Invocation, site: SiteFolder, keys: Gi
     settings: { ...folder.settings, ...(k3s && { k3s: k3sOf(k3s) }) },
     nextSteps: '  muster get nodes',
   }
+}
+
+function baseOf(source: string): string {
+  if (/^https?:\/\/([^/]*@|.*\?)/i.test(source))
+    throw usage(
+      `--base: ${layout.settings} is meant for Git, so put a URL with a password or query in $MUSTER_BASE`,
+    )
+  return source === 'none' || /^(https?|oci):/i.test(source) ? source : existingPath('base', source)
 }
 
 function k3sOf(answer: string): string {

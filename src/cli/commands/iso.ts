@@ -88,7 +88,8 @@ async function fromBase(invocation: Invocation, source: string, config: string, 
   if (trusted === undefined && /^http:/i.test(source))
     throw usage("plain HTTP does not prove who sends the base: pass its publisher's key with --base-key FILE")
   const architecture = archOf(invocation) ?? 'x86_64'
-  await using base = await openBase(source, { architecture, environment: terminal.environment, signal, say })
+  const download = { environment: terminal.environment, signal, say, staysOnHttps: trusted === undefined }
+  await using base = await openBase(source, { ...download, architecture })
   const { publisher, version, k3s, bytes: isoBytes } = base.header
   if (trusted !== undefined && trusted !== publisher)
     throw new MusterError('ERR_BASE_PUBLISHER', { source: base.name, publisher, trusted })
@@ -113,10 +114,8 @@ async function fromBase(invocation: Invocation, source: string, config: string, 
     baseKey: publisher,
     ...(flags.isSet('base') && { base: isRemote(source) ? base.name : resolve(source) }),
   }
-  if (site !== undefined && (flags.isSet('base') || site.settings().baseKey !== publisher)) {
+  if (site !== undefined && (flags.isSet('base') || site.settings().baseKey !== publisher))
     await site.changeSettings(change)
-    giveToCaller([site.path('settings')], terminal)
-  }
   const resource = {
     apiVersion,
     kind: 'ImageBuild',

@@ -1,5 +1,6 @@
 import { createInterface } from 'node:readline'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { ReadStream } from 'node:tty'
 import type { MachineItem, MachineWatch } from '../../client/connect/machines.ts'
 import type { ErasableDisk } from '../../core/model/installer.ts'
 import { diskAnswered, expectedAnswer } from '../../core/model/installer.ts'
@@ -10,6 +11,7 @@ import { lossText } from './text.ts'
 /** Every machine gets time to answer, since two may have one name. */
 const [searchMsMin, searchMsMax] = [2_000, 15_000]
 const pollMs = 500
+const discardMs = 100
 
 /** `muster install confirm`. Throws ERR_ERASE. */
 export async function confirmInstall(invocation: Invocation, watch: MachineWatch): Promise<void> {
@@ -59,6 +61,8 @@ export async function askForDisk(
   { terminal: { stdin, stderr }, signal }: Pick<Invocation, 'terminal' | 'signal'>,
   disks: readonly ErasableDisk[],
 ): Promise<ErasableDisk | undefined> {
+  await discardInput(stdin)
+  if (!stdin.readable) return undefined
   stderr.write(`Type ${expectedAnswer(disks)} to confirm, or press Enter to keep the data: `)
   const lines = createInterface({ input: stdin, terminal: false, signal })
   const answer = await new Promise<string | undefined>((resolve) =>
@@ -67,4 +71,15 @@ export async function askForDisk(
   lines.close()
   if (answer === undefined) stderr.write('\n')
   return diskAnswered(answer ?? '', disks)
+}
+
+/** What was typed before a question was meant for another one. Only raw mode yields an unfinished line. */
+async function discardInput(stdin: NodeJS.ReadableStream): Promise<void> {
+  const keyboard = stdin instanceof ReadStream ? stdin : undefined
+  keyboard?.setRawMode(true)
+  stdin.resume()
+  await sleep(discardMs)
+  // In a busy process, the timer may fire before anything is read.
+  await nextTurn()
+  keyboard?.setRawMode(false)
 }

@@ -1,9 +1,10 @@
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, lstatSync, readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { orElse } from '../../core/model/or-else.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
 import { writeDurably } from '../../system/files.ts'
 import { readSavedText } from '../../system/saved-text.ts'
+import { giveToSudoUser, sudoUser } from '../../system/sudo-user.ts'
 
 /** The files of a site folder. */
 export const layout = {
@@ -56,13 +57,13 @@ export class SiteFolder {
     this.directory = resolve(directory)
   }
 
-  /** The site folder that is or contains a directory. One that another user has put above it, say in /tmp, does not count. */
+  /** The site folder that is or contains a directory. That of another user, say in /tmp, does not count. */
   static around(directory: string): SiteFolder | undefined {
-    const ownerOf = (path: string): number | undefined => orElse(() => statSync(path).uid, undefined)
+    const trusted = [0, process.getuid?.(), sudoUser(process.env)]
     for (let place = resolve(directory); ; place = dirname(place)) {
       const folder = new SiteFolder(place)
-      const owner = ownerOf(folder.path('settings'))
-      if (owner !== undefined && [ownerOf(directory), process.getuid?.()].includes(owner)) return folder
+      const owner = orElse(() => lstatSync(folder.path('settings')).uid, undefined)
+      if (owner !== undefined && trusted.includes(owner)) return folder
       if (place === dirname(place)) return undefined
     }
   }
@@ -75,6 +76,11 @@ export class SiteFolder {
   /** The path, if the file exists. */
   existing(file: keyof typeof layout): string | undefined {
     return existsSync(this.path(file)) ? this.path(file) : undefined
+  }
+
+  /** The Secure Boot keys, if the site has any. Those that the settings name count even while they are missing. */
+  secureBootKeys(): string | undefined {
+    return this.settings().secureBoot ? this.path('secureBoot') : this.existing('secureBoot')
   }
 
   /** The ISOs that have been made, one for each architecture. */
@@ -118,6 +124,7 @@ export class SiteFolder {
     const path = this.path(file)
     try {
       await writeDurably(path, text, 0o600)
+      giveToSudoUser([path], process.env)
     } catch (error) {
       throw new MusterError('ERR_SITE_FOLDER', { path, detail: messageOf(error) }, { cause: error })
     }

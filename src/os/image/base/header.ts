@@ -1,7 +1,7 @@
 import { createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
 import { orElse } from '../../../core/model/or-else.ts'
 import { MusterError } from '../../../errors/index.ts'
-import type { Architecture } from '../../../system/architectures.ts'
+import { allArchitectures, type Architecture } from '../../../system/architectures.ts'
 import { baseMark, kernelParameters } from '../../model/layout.ts'
 
 // A base image is a signed header, followed by an ISO with blanks for its owner's key, signature and configuration.
@@ -63,7 +63,11 @@ export function parseHeader(source: string, header: Buffer): BaseHeader {
   const signed = Buffer.from(lines.slice(0, 3).join('\n'))
   if (!orElse(() => verify(null, signed, key, Buffer.from(signature, 'base64')), false))
     throw unusable(source, 'its signature is invalid')
-  return { ...(JSON.parse(facts) as BaseFacts), publisher: key.key.toString('base64') }
+  const parsed = orElse(() => JSON.parse(facts) as BaseFacts | null, null)
+  if (parsed === null) throw unusable(source, 'its header is damaged')
+  if (!allArchitectures.includes(parsed.architecture))
+    throw unusable(source, 'its architecture needs a newer muster')
+  return { ...parsed, publisher: key.key.toString('base64') }
 }
 
 export function unusable(source: string, detail: string): MusterError {
