@@ -9,6 +9,7 @@ import { configInitCommand } from './commands/config-init.ts'
 import { connectCommands } from './commands/connect.ts'
 import { dashboardCommand, labDashboardCommand } from './commands/dashboard.ts'
 import { dataDiskCommands } from './commands/data-disks.ts'
+import { forwarderCommand } from './commands/forwarder.ts'
 import { getCommands } from './commands/get.ts'
 import { healthCommand } from './commands/health.ts'
 import { imageCommands } from './commands/image.ts'
@@ -94,6 +95,7 @@ export const sections: readonly Section[] = [
     'Manage this machine',
     ...diskCommands,
     agentCommand,
+    forwarderCommand,
     ...machineCommands,
     ...dataDiskCommands,
     healthCommand,

@@ -63,7 +63,7 @@ export const leftOut: Readonly<Record<string, string>> = {
   'it only carries other commands': 'connect, connect stdio, dashboard',
   'it works on files, without a site': `backup verify, backup config, backup identity, init, config init, config validate,
     config schema, token new, token inspect, key *, image *, relay key`,
-  'it is a service, not a request': 'agent, relay, netboot, machine serve-netboot',
+  'it is a service, not a request': 'agent, forwarder, relay, netboot, machine serve-netboot',
   "it changes one machine's disks or boot, and nothing in the plan": `install, rollback, health, machine apply,
     machine seal, machine forget-disk, machine setup-card, machine write-release, machine mount-disks, machine fetch-config`,
   'it is about a lab': 'lab *, vm *',

@@ -194,8 +194,6 @@ describe('what the units start', () => {
   it('are commands and flags that exist', () => {
     for (const { path, text } of units) {
       for (const [, line] of text.matchAll(/^ExecStart=\/usr\/bin\/muster (.*)$/gm)) {
-        // src/cli/main.ts takes this one before it loads the commands.
-        if (line === 'forwarder /run/muster') continue
         const found = findCommand(commands, (line ?? '').split(' '))
         expect({ path, line, found: found !== undefined }).toEqual({ path, line, found: true })
         expect(() => parseCommand(found!.command, found!.rest)).not.toThrow()
