@@ -10,8 +10,8 @@ export const forwarderCommand: Command = {
     'Normally started by systemd or the agent. It exits when no agent has needed it for three minutes.',
   positionals: [{ name: 'DIRECTORY' }],
   examples: ['muster forwarder /run/muster'],
-  run: async ({ positionals }) => {
+  run: async ({ words }) => {
     const { runForwarder } = await import('../../agent/forwarder.ts')
-    await runForwarder(resolve(positionals[0] ?? ''))
+    await runForwarder(resolve(words[0] ?? ''))
   },
 }

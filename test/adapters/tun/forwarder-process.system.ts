@@ -55,7 +55,7 @@ it('comes back without an agent, and uses no nonce twice', async () => {
 
 it('recreates a device that was deleted', async () => {
   b.run('ip', 'link', 'delete', 'muster0')
-  await b.process.until('a new device', (line) => field(line, 'deviceMade'))
+  expect(await b.process.until('a new device', (line) => field(line, 'deviceMade'))).toBe(true)
   await answers()
 })
 

@@ -103,7 +103,7 @@ export class ForwarderClient implements DataPlane {
         kind: 'poll',
         renews: ++polls > pollsBeforeRenewal && this.#routing.intent !== undefined,
       })
-    using _polling = setInterval(poll, pollMs).unref()
+    const polling = setInterval(poll, pollMs).unref()
     const stopped = AbortSignal.any([this.#stopping.signal, this.#init.ending])
     for (let pauseMs = reconnectMs; !stopped.aborted;) {
       try {
@@ -124,6 +124,7 @@ export class ForwarderClient implements DataPlane {
         if (!stopped.aborted) this.#onEvent({ kind: 'detached', detail: messageOf(error) })
       }
     }
+    clearInterval(polling)
   }
 
   async #refresh(request: Request): Promise<void> {
