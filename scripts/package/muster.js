@@ -18,9 +18,12 @@ function delegate([{ spawn }, { existsSync, realpathSync }]) {
   const named = (args.join(' ').match(/\/(dev|proc\/self)\/fd\/\d+/g) || []).filter((path) =>
     existsSync(path),
   )
+  const script = realpathSync(file).replace(/\.js$/, '')
+  // systemd accepts the agent's notifications only from the process that it started.
+  if (process.execve && named.length === 0) process.execve(script, [script, ...args], process.env)
   const kept = [0, 1, 2, ...named.map((path) => Number(path.split('/').pop()))]
   const stdio = Array.from({ length: Math.max(...kept) + 1 }, (_, fd) => (kept.includes(fd) ? fd : 'ignore'))
-  const child = spawn(realpathSync(file).replace(/\.js$/, ''), args, { stdio })
+  const child = spawn(script, args, { stdio })
   // The terminal sends these signals to the child too.
   for (const name of ['SIGINT', 'SIGHUP']) process.on(name, () => undefined)
   process.on('SIGTERM', () => child.kill('SIGTERM'))

@@ -166,7 +166,7 @@ export class ChunkFetcher {
       if (answered.signal.aborted) break
       const found = other === source ? 'absent' : await this.#request(other, chunk, signal)
       if (typeof found === 'string') continue
-      this.#backoffUntil.set(source, time.now() + skipMs)
+      if (!answered.signal.aborted) this.#backoffUntil.set(source, time.now() + skipMs)
       return found
     }
     return answer
@@ -201,6 +201,8 @@ function describeStall(sources: number): string {
 
 /** Bytes of chunks kept in memory after they arrive, so that peers can fetch them before they are written to disk. */
 const keptBytesMax = 8 * 1_024 * 1_024
+/** The first chunks stay. A slot gets its first block only after its verification, and followers would wait for that. */
+const pinnedChunks = 8
 
 /** Chunks that are in flight or have just arrived. Concurrent requests for one chunk share a single download. */
 class SharedChunks {
@@ -230,7 +232,7 @@ class SharedChunks {
   }
 
   #evictOldest(): void {
-    for (const [id, { size }] of this.#chunks) {
+    for (const [id, { size }] of this.#chunks.entries().drop(pinnedChunks)) {
       if (this.#keptBytes <= keptBytesMax) return
       if (size === 0) continue
       this.#chunks.delete(id)

@@ -85,7 +85,9 @@ it.skipIf(isSkipped)(`stops at each machine on which the image is bad${skipNote}
 it.skipIf(isSkipped)(`goes on whatever is switched off, full or ordered meanwhile${skipNote}`, async () => {
   const seed = Number(process.env['MUSTER_TEST_SEED'] ?? Date.now() % 1_000_000)
   process.stdout.write(`rollout: MUSTER_TEST_SEED=${seed}\n`)
-  await withSite({ name: 'luck', nodes: 6 }, async (lab, said, observer) => {
+  // Slow enough for a power cut during the transfer.
+  const moreConfig = '  transfer: { rate: 20Mbit }\n'
+  await withSite({ name: 'luck', nodes: 6, moreConfig }, async (lab, said, observer) => {
     const [server = ''] = hostsOf(said, 'control-plane')
     const [busy = '', off = '', full = ''] = hostsOf(said, 'worker')
     const others = lab.hosts.map(({ name }) => name).filter((name) => name !== off)

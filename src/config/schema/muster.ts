@@ -384,7 +384,7 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
           ),
       })
       .optional()
-      .describe('How releases and backups travel between nodes. They always yield to other traffic.'),
+      .describe('How releases and backups travel between nodes. They yield to other traffic.'),
     overlay: z
       .strictObject({
         mtu: whole(

@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { ChunkFetcher } from '../../../src/agent/chunk-fetcher.ts'
 import { inRow } from '../../../src/core/node/rollout-member.ts'
 import { ahead } from '../../../src/system/ahead.ts'
+import { realTime } from '../../../src/system/time.ts'
 import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 
@@ -117,4 +118,16 @@ describe('a release', () => {
     expect(site.lastMs).toBeLessThan(3 * copyMs)
     expect(site.copies).toBeLessThan(2.5)
   })
+})
+
+it('keeps the first chunks for followers, because a slot gets its first block last', async () => {
+  const bytes = new Uint8Array(2 ** 19)
+  const fetcher = new ChunkFetcher({
+    chunks: { fetch: async () => 'absent' },
+    origin: async () => bytes,
+    sources: () => [],
+    time: realTime,
+  })
+  for (let chunk = 0; chunk < 40; chunk++) await fetcher.fetch(`${chunk}`, signal)
+  expect(['0', '20', '39'].map((chunk) => fetcher.find(chunk) !== undefined)).toEqual([true, false, true])
 })
