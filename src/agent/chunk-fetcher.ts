@@ -166,7 +166,7 @@ export class ChunkFetcher {
       if (answered.signal.aborted) break
       const found = other === source ? 'absent' : await this.#request(other, chunk, signal)
       if (typeof found === 'string') continue
-      if (!answered.signal.aborted) this.#backoffUntil.set(source, time.now() + skipMs)
+      this.#backoffUntil.set(source, time.now() + skipMs)
       return found
     }
     return answer
