@@ -7,7 +7,7 @@ import type { Terminal } from '../../src/cli/command.ts'
 
 it('waits for what comes from a pipe', async () => {
   const [stdin, stderr] = [new PassThrough(), new PassThrough()]
-  const read = checkedConfig('-', { stdin, stderr } as unknown as Terminal, 'agent')
+  const read = checkedConfig('-', { stdin, stderr, environment: {} } as unknown as Terminal, 'agent')
   await setTimeout(50)
   stdin.end('#cloud-config\nmuster: {zone: a}\n')
   expect(await read).toBe('#cloud-config\nmuster: {zone: a}\n')

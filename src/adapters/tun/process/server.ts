@@ -41,6 +41,7 @@ export async function runForwarder(directory: string): Promise<void> {
       // The agent was killed.
     }
     if (agent === socket) agent = undefined
+    await checkLease()
   }
   process.on('exit', () => plane.stop())
   process.on('SIGTERM', () => process.exit())
