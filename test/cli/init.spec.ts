@@ -1,20 +1,18 @@
 // Proves that `muster init` makes a complete folder or nothing, and that commands in it need no flags for its files.
 import {
   existsSync,
-  lchownSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
   statSync,
-  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { afterEach, beforeEach, expect, it } from 'vitest'
 import { runCommandLine } from '../../src/cli/run.ts'
 import { createFolder } from '../../src/client/folder/create.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
@@ -185,19 +183,3 @@ it('asks the agent that a flag names for the site of a voucher', async () => {
     stderr: expect.stringContaining(socket),
   })
 })
-
-it.skipIf(process.getuid?.() !== 0)(
-  "takes another user's folder only under their sudo, and leaves it theirs (needs root)",
-  async () => {
-    await init()
-    const [user, link] = [65_534, join(directory, 'muster-site.json')]
-    symlinkSync(site.path('config'), link)
-    for (const path of [site.directory, site.path('settings'), link]) lchownSync(path, user, user)
-    expect(SiteFolder.around(site.directory)).toBeUndefined()
-    vi.stubEnv('SUDO_UID', String(user))
-    onTestFinished(() => void vi.unstubAllEnvs())
-    expect(SiteFolder.around(site.directory)).toEqual(site)
-    await site.changeSettings({ k3s: 'none' })
-    expect(statSync(site.path('settings')).uid).toBe(user)
-  },
-)

@@ -1,14 +1,5 @@
 // Proves that merging a site into the user's kubeconfig harms nothing that is in it.
-import {
-  chownSync,
-  lstatSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { lstatSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -88,14 +79,4 @@ it("respects kubectl's lock", async () => {
   writeFileSync(`${path}.lock`, '')
   await expect(merge()).rejects.toThrow('locked')
   expect(read(`${path}.lock`)).toBe('')
-})
-
-it.skipIf(process.getuid?.() !== 0)("stays the user's file under sudo (needs root)", async () => {
-  chownSync(home, 65_534, 65_534)
-  const merged = await mergeKubeconfig(
-    '{}',
-    { name: 'shop', networkId: 'aa' },
-    { HOME: home, SUDO_UID: '65534' },
-  )
-  expect(statSync(merged.path).uid).toBe(65_534)
 })

@@ -61,10 +61,11 @@ export const leftOut: Readonly<Record<string, string>> = {
     slots, machine status, machine disks, console, version, completion`,
   'it is another spelling of `backup` or `upgrade`': 'backup create, rollout start',
   'it only carries other commands': 'connect, connect stdio, dashboard',
-  'it works on files, without a site': `backup verify, backup config, backup identity, init, config init, config validate,
+  'it works on files, without a site': `backup verify, backup config, backup identity, init, iso, config init, config validate,
     config schema, token new, token inspect, key *, image *, relay key`,
-  'it is a service, not a request': 'agent, forwarder, relay, netboot, machine serve-netboot',
-  "it changes one machine's disks or boot, and nothing in the plan": `install, rollback, health, machine apply,
+  'it is a service, not a request':
+    'agent, forwarder, relay, netboot, machine serve-netboot, machine announce',
+  "it changes one machine's disks or boot, and nothing in the plan": `install, install confirm, rollback, health, machine apply,
     machine seal, machine forget-disk, machine setup-card, machine write-release, machine mount-disks, machine fetch-config`,
   'it is about a lab': 'lab *, vm *',
 }
