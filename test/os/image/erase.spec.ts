@@ -123,7 +123,8 @@ it('overwrites all of an encrypted disk that held other data before', () => {
 })
 
 it('is done by the next boot, before the data are mounted, and only when it was asked for', async () => {
-  const steps = /^case \$mode in\n(?: {2}.*\n)*? {2}installed\)\n[^]*?^esac$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
+  const steps =
+    /^case \$mode in\n(?: {2}.*\n)*? {2}installed\)\n[^]*?^esac$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
   const stubs = `mount_ext4() { echo "$1"; }
 bind() { :; }; put_machine_id() { :; }; warn() { echo "$*"; }; cat() { :; }
 erase() { echo erase; exit; }`
