@@ -19,7 +19,7 @@ describe('completion', () => {
     ['muster st', ['start', 'status']],
     [
       'muster get ',
-      ['addresses', 'conditions', 'controllers', 'members', 'nodes', 'peers', 'plan', 'volumes'],
+      ['addresses', 'conditions', 'controllers', 'machines', 'members', 'nodes', 'peers', 'plan', 'volumes'],
     ],
     ['muster status --w', ['--watch']],
     [
@@ -31,7 +31,7 @@ describe('completion', () => {
     ['muster token inspect --f', ['--file']],
     ['muster lab exec h1 --n', ['--name']],
     ['muster --h', ['--host']],
-    ['muster --host admin@h1 get m', ['members']],
+    ['muster --host admin@h1 get me', ['members']],
     ['muster status --host admin@h1 --w', ['--watch']],
     ['muster wait a', ['active']],
     ['muster lab wait ', ['active', 'chartered', 'ready']],
@@ -45,7 +45,7 @@ describe('completion', () => {
 
   it('takes an address that bash has split for one', () => {
     const script = `${completionScript('bash', commands)}
-COMP_WORDS=(muster --host admin @ 192.0.2.7 : 22 get m); COMP_CWORD=8; _muster; echo "\${COMPREPLY[@]}"`
+COMP_WORDS=(muster --host admin @ 192.0.2.7 : 22 get me); COMP_CWORD=8; _muster; echo "\${COMPREPLY[@]}"`
     expect(execFileSync('bash', ['-c', script], { encoding: 'utf8' })).toBe('members\n')
   })
 

@@ -42,8 +42,9 @@ export function virtualiseCrypto(): void {
   replace(crypto.webcrypto, {
     getRandomValues: (bytes: Uint8Array) => fill(bytes, stream(Date.now(), 'web')),
   })
-  // age's X25519, without the thread pool.
+  // Hashes of chunks and age's X25519, without the thread pool.
   replace(crypto.subtle, {
+    digest: async (algorithm: string, data: Uint8Array) => crypto.hash(algorithm, data, 'buffer'),
     importKey: async (format: 'raw' | 'pkcs8', bytes: Uint8Array) => {
       const raw = Buffer.from(bytes.subarray(-32)).toString('base64url')
       const key = { kty: 'OKP', crv: 'X25519', x: raw }

@@ -97,7 +97,7 @@ describe('makeInitrd', () => {
 
 describe('the recovery', () => {
   const initrd = readFileSync(new URL('../../../src/os/image/initrd/init.sh', import.meta.url), 'utf8')
-  const steps = /^case \$mode in\n {2}installed\)\n[^]*?^esac$/m.exec(initrd)?.[0] ?? ''
+  const steps = /^case \$mode in\n(?: {2}.*\n)*? {2}installed\)\n[^]*?^esac$/m.exec(initrd)?.[0] ?? ''
 
   it.each([
     ['as it is', '*', ['rw,nosuid,nodev']],
