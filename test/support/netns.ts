@@ -7,6 +7,8 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { reapNamespaces } from './reaper.ts'
 import { timeFactor } from './time-factor.ts'
+import { orElse } from '../../src/core/model/or-else.ts'
+import { signal } from '../../src/system/processes.ts'
 
 /** Whether tests can create network namespaces here. If not, a test must be skipped visibly. */
 export const canNetns: boolean = probe()
@@ -57,6 +59,9 @@ export class NetHost {
 
   async close(): Promise<void> {
     await Promise.all([...this.#children].map((child) => child.kill()))
+    // An agent's forwarder outlives it.
+    for (const pid of orElse(() => ip('netns', 'pids', this.name), '').match(/\d+/g) ?? [])
+      signal(Number(pid), 'SIGKILL')
     tolerant('netns', 'del', this.name)
     rmSync(this.#files, { recursive: true, force: true })
   }

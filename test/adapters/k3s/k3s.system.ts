@@ -276,7 +276,7 @@ describe.skipIf(!can)(`the k3s driver${can ? '' : ` (NOT RUN: ${missingTools} mi
       // Nothing of k3s may run before its door is closed to strangers again.
       expect(cluster.log).toEqual(['n1 start'])
       expect(node('n1').nft).toContain(`comment "access ${accessKeyOf({ allow: 'all', barred: [] })} `)
-      await cluster.until('all are back', allReady)
+      await cluster.until('all are back', () => allReady() && members().length > 0)
       expect(cluster.log.toSorted()).toEqual(ids.map((id) => `${id} start`))
       expect(ids.map((id) => node(id).record?.role)).toEqual(roles)
       expect(members()).toEqual(membersBefore)

@@ -1,8 +1,9 @@
 // Proves with real processes that packets flow without an agent, and that a forwarder that dies or hangs is replaced by
 // one with the same keys and counters.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { version } from '../../../src/version.ts'
 import { createNetLab, type NetLab } from '../../support/netns.ts'
@@ -25,8 +26,6 @@ beforeAll(async () => {
 })
 
 afterAll(async () => {
-  await b.process.kill()
-  process.kill(forwarder(), 'SIGTERM')
   await lab.close()
   rmSync(root, { recursive: true })
 })
@@ -86,4 +85,13 @@ it('is replaced by an agent of another version, with the same keys and peers', a
   expect(forwarder()).not.toBe(pid)
   expect(b.key).toBe(key)
   await answers()
+})
+
+it('waits for an agent that is slow to connect', async () => {
+  const { child } = a.host.node(hostFile, 'forwarder', join(root, 'slow'))
+  await expect
+    .poll(() => existsSync(join(root, 'slow/tun.sock')), { timeout: 20_000 * timeFactor })
+    .toBe(true)
+  await sleep(3_000)
+  expect(child.exitCode).toBeNull()
 })

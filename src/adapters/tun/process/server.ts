@@ -10,6 +10,8 @@ import { LeasedPlane } from './leased-plane.ts'
 import { messagesOf, pidName, type Reply, type Request, send, socketName } from './protocol.ts'
 
 const checkLeaseMs = 2_000
+/** The agent that started this process may be busy loading its code. */
+const firstAgentMs = 120_000
 /** Where systemd passes the socket of muster-forwarder.socket. */
 const activatedDescriptor = 3
 /** LOCK_EX | LOCK_NB of sys/file.h. */
@@ -23,6 +25,7 @@ export async function runForwarder(directory: string): Promise<void> {
   if (libc().flock(openSync(join(directory, pidName), 'a'), exclusiveOrFail) !== 0) return
   writeFileSync(join(directory, pidName), `${process.pid}\n`)
   let agent: Socket | undefined
+  let staysUntil = performance.now() + firstAgentMs
   const plane = new LeasedPlane({
     directory,
     createPlane: (sessionsFile) => new LocalPlane({ clock: performance, sessionsFile }),
@@ -30,10 +33,11 @@ export async function runForwarder(directory: string): Promise<void> {
     onEvent: (event) => send(agent, event),
   })
   const checkLease = async (): Promise<void> => {
-    if ((await plane.expire()) && agent === undefined) process.exit()
+    if ((await plane.expire()) && agent === undefined && performance.now() > staysUntil) process.exit()
   }
   const serve = async (socket: Socket): Promise<void> => {
     agent?.destroy()
+    staysUntil = 0
     agent = socket.on('error', () => undefined)
     try {
       for await (const request of messagesOf<Request>(socket)) send(socket, await answer(plane, request))
@@ -55,8 +59,7 @@ export async function runForwarder(directory: string): Promise<void> {
     rmSync(join(directory, socketName), { force: true })
     server.listen(join(directory, socketName))
   }
-  // After the event loop has accepted an agent that waits.
-  setInterval(() => setImmediate(() => void checkLease()), checkLeaseMs)
+  setInterval(() => void checkLease(), checkLeaseMs)
 }
 
 async function answer(plane: LeasedPlane, request: Request): Promise<Reply> {
