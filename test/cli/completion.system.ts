@@ -79,7 +79,7 @@ printf '%s\\n' "\${COMPREPLY[@]}"`
       const fish = `${completionScript('fish', commands)}\ncomplete -C '${line}'`
       const said = [
         execFileSync('zsh', ['-f', '-c', zsh], { env }),
-        execFileSync('fish', ['-N', '-c', fish], { env }),
+        execFileSync('fish', ['-N'], { env, input: fish }),
       ]
       for (const text of said) {
         const candidates = String(text)
