@@ -76,10 +76,12 @@ ${completionScript('zsh', commands)}
 emulate sh; setopt kshglob noglob braceexpand
 COMP_WORDS=(${words.map((word) => `'${word}'`).join(' ')}); COMP_CWORD=${words.length - 1}; _muster
 printf '%s\\n' "\${COMPREPLY[@]}"`
-      const fish = `${completionScript('fish', commands)}\ncomplete -C '${line}'`
+      // Too long for an argument.
+      const fish = join(directory, 'ask.fish')
+      writeFileSync(fish, `${completionScript('fish', commands)}\ncomplete -C '${line}'`)
       const said = [
         execFileSync('zsh', ['-f', '-c', zsh], { env }),
-        execFileSync('fish', ['-N'], { env, input: fish }),
+        execFileSync('fish', ['-N', fish], { env }),
       ]
       for (const text of said) {
         const candidates = String(text)
