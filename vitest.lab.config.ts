@@ -12,7 +12,7 @@ process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'
 const fileOf = (name: string): string => `test/lab/${name}.lab.ts`
 
 /** What needs the processors for itself: many agents, or real pods. */
-const alone = ['discovery', 'spare-links', 'application', 'pods', 'broken-pods'].map(fileOf)
+const alone = ['discovery', 'spare-links', 'application', 'pods', 'broken-pods', 'volumes'].map(fileOf)
 
 /** With a real k3s only these run, one after another: each fills the machine. */
 const scenarios = [
@@ -29,6 +29,7 @@ const scenarios = [
   'disasters',
   'two-machines',
   'two-places',
+  'volumes',
   'witness',
 ].map(fileOf)
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined

@@ -138,6 +138,7 @@ RUN sed -i 's/^Components: main$/& non-free-firmware/' /etc/apt/sources.list.d/d
       openssh-server \
       procps \
       qemu-guest-agent \
+      restic \
       sudo \
       systemd \
       systemd-boot \

@@ -1,7 +1,7 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|registry|image|iso|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|volumes|registry|image|iso|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
-// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery` and `application`, which alone use `--k3s`; `image`,
+// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`) and `application`, which alone use `--k3s`; `image`,
 // `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
 // `registry`, which needs docker-registry and skopeo.
@@ -36,6 +36,7 @@ import { measureRollOut } from './bench/roll-out.ts'
 import { measureSimulator } from './bench/simulator.ts'
 import { measureSite } from './bench/site.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
+import { measureVolumes } from './bench/volumes.ts'
 import { releasedProgram } from '../test/lab/support/release.ts'
 
 const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as const
@@ -53,6 +54,7 @@ const measurements = [
   'backups',
   'recovery',
   'application',
+  'volumes',
   'registry',
   'image',
   'iso',
@@ -69,6 +71,7 @@ const { values: flags } = parseArgs({
     idle: { type: 'string', default: '300' },
     k3s: { type: 'string' },
     nodes: { type: 'string', default: '60' },
+    gigabytes: { type: 'string', multiple: true, default: ['1', '10'] },
     etcd: { type: 'string', default: '100' },
     'wireguard-go': { type: 'string', multiple: true, default: [] },
   },
@@ -105,6 +108,8 @@ if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))
   figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))
 if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
+if (isWanted('volumes'))
+  for (const size of flags.gigabytes) figures.push(...(await measureVolumes(Number(size), flags.k3s)))
 if (isWanted('application')) figures.push(...(await measureApplication(runs, flags.k3s)))
 if (isWanted('image')) figures.push(...measureImage(source, runs), ...(await measureRebuild()))
 if (isWanted('iso')) figures.push(...measureIso(runs, bundle))

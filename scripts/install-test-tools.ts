@@ -1,7 +1,14 @@
 // Installs what the tests of CI need, as root on Debian. With `--long`, also for those of `npm run test:long`.
 import { providePodTools } from '../src/lab/pod-tools.ts'
-import { longTestPackages, provideMinio, providePackages, testPackages } from '../test/support/tools.ts'
+import {
+  longTestPackages,
+  provideMinio,
+  providePackages,
+  provideRestic,
+  testPackages,
+} from '../test/support/tools.ts'
 
 await providePackages({ ...testPackages, ...(process.argv.includes('--long') ? longTestPackages : {}) })
 await provideMinio()
+await provideRestic()
 await providePodTools(console.log)

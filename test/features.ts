@@ -21,6 +21,7 @@ export const features: Readonly<Record<string, Step>> = {
   'replacement of a server': lab('application', 'replacement'),
   rekey: lab('application', 'rekey'),
   recover: lab('application', 'recover'),
+  'backups and moves of volumes': lab('application', 'backups and moves of a database'),
   'trial restores': lab('application', 'trial restore'),
   backups: lab('small-site', 'the worker keeps the backups'),
   channels: lab('small-site', 'follows a channel'),

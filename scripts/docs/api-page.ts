@@ -94,7 +94,9 @@ Within \`muster/v1\`, fields are only ever added. An \`Instant\` is in milliseco
 /** docs/reference/api.md, from the route table, the methods of the client, and the types of both. */
 export function apiPage(): string {
   const clientTypes = declarationsOf(read('client/types.ts'))
-  const resources = ['resources', 'site-resources'].flatMap((name) => declarationsOf(read(`api/${name}.ts`)))
+  const resources = ['resources', 'site-resources', 'volume-resources'].flatMap((name) =>
+    declarationsOf(read(`api/${name}.ts`)),
+  )
   const known = new Set([...clientTypes, ...resources].map(({ name }) => name))
   const link = (type: string): string => {
     const name = type.match(/\w+/g)?.find((word) => known.has(word))
@@ -121,7 +123,7 @@ type Link = (type: string) => string
 function routeTable(link: Link): string {
   const source = read('api/routes.ts')
   const rows = [
-    ...source.matchAll(/\/\*\* (.*) \*\/\n {2}'((?:GET|POST) \S+)': (Call|Stream)<(\S+)(?:, (\w+))?>\n/g),
+    ...source.matchAll(/\/\*\* (.*) \*\/\n {2}'((?:GET|POST) \S+)': (Call|Stream)<([^,\n]+)(?:, (\w+))?>\n/g),
   ].map(
     ([, comment, route, kind, response, request]) =>
       `| \`${route}\` | ${request === undefined ? '' : link(request)} | ${kind === 'Stream' ? 'stream of ' : ''}${link(response!)} | ${comment} |`,
@@ -138,8 +140,9 @@ function methodTables(link: Link): readonly string[] {
       /\/\*\* (.*) \*\/\n {2}(?:async \*?)?(\w+)\(([^)]*)\): (Promise|AsyncGenerator)<(.*)> \{\n/g,
     )
     const rows = [...methods].map(([, comment, name, parameters, kind, result]) => {
-      const [, positional = '', options] =
-        /^\s*(?:(?!options)(\w+):[^,]*,\s*)?(?:options\??: (.*?)(?: = \{\})?,?\s*)?$/.exec(parameters!)!
+      const [, words = '', options] =
+        /^\s*((?:(?!options)\w+\??:[^,]*,\s*)*)(?:options\??: (.*?)(?: = \{\})?,?\s*)?$/.exec(parameters!)!
+      const positional = words.match(/\w+\??(?=:)/g)?.join(', ') ?? ''
       const returns = result === 'void' ? '' : `${kind === 'Promise' ? '' : 'stream of '}${link(result!)}`
       return `| \`${name}(${positional})\` | ${options === undefined ? '' : link(options)} | ${returns} | ${comment} |`
     })

@@ -4,7 +4,7 @@ import type { Sequence, Step } from './sequence.ts'
 
 function fixed(
   name: string,
-  site: Pick<Sequence, 'nodes' | 'hasVoucher' | 'hasFolder'>,
+  site: Pick<Sequence, 'nodes' | 'hasVoucher' | 'hasFolder' | 'hasShop'>,
   ...steps: readonly (Step | OperationName)[]
 ): Sequence {
   return {
@@ -136,6 +136,36 @@ export const cases: readonly Sequence[] = [
     'token rotate',
     { run: 'heal', choices: { revoked: 'token', side: 'dropped' } },
     removeFirstKey,
+  ),
+  fixed(
+    'volume-commands',
+    { nodes: 3, hasShop: true },
+    'volume backup',
+    { run: 'volume move', cut: { of: 'writes', at: 2 } },
+    'volume restore',
+    'volume move, from a dead node',
+    'volume discard',
+    'volume restore, to a new claim',
+    'leave, with a volume',
+  ),
+  fixed('volume-power-cuts', { nodes: 2, hasShop: true }, 'power cut at every step of a move'),
+  fixed(
+    'volume-bad-input',
+    { nodes: 2, hasShop: true },
+    'moves are disturbed',
+    'a repository is damaged',
+    'a node that knows a password is banned',
+  ),
+  fixed('volume-schedule', { nodes: 1, hasShop: true }, 'an hour passes'),
+  fixed(
+    'volume-disasters',
+    { nodes: 2, hasShop: true },
+    'backup',
+    'volume move',
+    'restore',
+    'volume move',
+    { run: 'recover', choices: { theyReturn: true } },
+    { run: 'restore, on new machines', choices: { machines: 1, isOneMissing: false } },
   ),
   { ...seeded(52_900_551), name: '--case remove-on-a-node-that-has-just-joined' },
   { ...seeded(52_901_122), name: '--case backup-of-a-server-from-a-network-boot' },

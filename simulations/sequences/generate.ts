@@ -1,6 +1,11 @@
 import type { Random } from '../../src/core/model/random.ts'
 import { stream } from '../kernel/streams.ts'
-import { commandOperations, type OperationName, operationNames } from './operations/names.ts'
+import {
+  commandOperations,
+  type OperationName,
+  operationNames,
+  volumeOperations,
+} from './operations/names.ts'
 import type { Cut, Mishaps, Sequence } from './sequence.ts'
 
 const seededSteps = 3
@@ -36,6 +41,14 @@ export function seeded(seed: number): Sequence {
     () => operationNames[random.below(operationNames.length)]!,
   )
   return { ...sequenceOf(`--seed ${seed}`, seed, names), hasFolder: seed % 4 === 0 }
+}
+
+/** The commands for volumes, among others that concern them. */
+export function seededWithShop(seed: number): Sequence {
+  const random = stream(seed, 'volumes')
+  const pool = [...volumeOperations, 'power cut', 'backup', 'operator add', 'token rotate'] as const
+  const names = Array.from({ length: seededSteps + 1 }, () => pool[random.below(pool.length)]!)
+  return { ...sequenceOf(`--volumes --seed ${seed}`, seed, names), hasShop: true }
 }
 
 /** Sequences in which each command directly follows each once: a random Euler tour (Hierholzer), cut into pieces. */

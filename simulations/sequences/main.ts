@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import { cases } from './cases.ts'
-import { seeded, tours } from './generate.ts'
+import { seeded, seededWithShop, tours } from './generate.ts'
 import { Player, report } from './player.ts'
 import { runMutants } from './run-mutants.ts'
 import type { Sequence } from './sequence.ts'
@@ -8,6 +8,7 @@ import type { Sequence } from './sequence.ts'
 const usage = `Usage: npm run sequences -- [--workers N] WHAT
 
   --seeds N [--seed-start S]          sequences that are drawn from seeds
+  --volumes                           with --seeds or --seed: on a site whose pod writes to volumes
   --pairs                             every ordered pair of commands
   --cases                             the sequences that once went wrong
   --mutants [--only NAME]             takes fixes out, and expects failures
@@ -25,7 +26,9 @@ function readFlags() {
   const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const
   const many = { seeds: text, 'seed-start': text, pairs: flag, cases: flag, mutants: flag, only: text }
   try {
-    return parseArgs({ options: { ...many, seed: text, tour: text, case: text, workers: text } }).values
+    return parseArgs({
+      options: { ...many, seed: text, tour: text, case: text, workers: text, volumes: flag },
+    }).values
   } catch {
     return refuse()
   }
@@ -36,10 +39,11 @@ function positive(text = '1'): number {
 }
 
 function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
+  const draw = flags.volumes === true ? seededWithShop : seeded
   const start = positive(flags['seed-start'])
   if (flags.seeds !== undefined)
-    return Array.from({ length: positive(flags.seeds) }, (_, at) => seeded(start + at))
-  if (flags.seed !== undefined) return [seeded(positive(flags.seed))]
+    return Array.from({ length: positive(flags.seeds) }, (_, at) => draw(start + at))
+  if (flags.seed !== undefined) return [draw(positive(flags.seed))]
   if (flags.pairs === true) return tours()
   if (flags.cases === true) return cases
   const names = [`--case ${flags.case}`, `--tour ${flags.tour}`]

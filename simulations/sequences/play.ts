@@ -4,15 +4,21 @@ import { Violation } from './beliefs.ts'
 import { checkFolder } from './folder.ts'
 import { operations } from './operations/all.ts'
 import { bootstrap } from './operations/arrange.ts'
+import { shopRuns } from './operations/volumes.ts'
 import { Owner } from './owner.ts'
 import { fullPaths } from './sandbox/files.ts'
-import { inVirtualTime } from './sandbox/time.ts'
+import { inVirtualTime, sleep } from './sandbox/time.ts'
 import type { Result, Sequence } from './sequence.ts'
+import { Shop } from './site/shop.ts'
 import type { Site } from './site/site.ts'
 
 async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
   const { site } = owner
+  if (sequence.hasShop) site.shop = new Shop(site)
   await bootstrap(owner, sequence)
+  // What it throws is an uncaught exception, which ends the sequence.
+  void site.shop?.run(owner.nodes.find(({ isServer }) => isServer)!)
+  if (site.shop) await sleep(45_000)
   for (const step of sequence.steps) {
     // Each step has other objects, so that a restore of the wrong data shows.
     const server = await owner.until(
@@ -23,6 +29,7 @@ async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
     site.tell(`# ${JSON.stringify(step)}`)
     owner.step = step
     await operations[step.run](owner)
+    if (site.shop) await shopRuns(owner).then(() => (site.shop!.accepted = undefined))
     if (site.folder !== '') await checkFolder(owner, owner.pick(owner.nodes))
   }
 }

@@ -33,6 +33,8 @@ export interface Sequence {
   readonly hasVoucher?: boolean
   /** The owner works in a site folder. */
   readonly hasFolder?: boolean
+  /** The site runs a pod with volumes. */
+  readonly hasShop?: boolean
   readonly steps: readonly Step[]
 }
 

@@ -41,7 +41,8 @@ export async function createFeatures(context: Context): Promise<Features> {
   const encryption = await encryptionFeature(context)
   const token = tokenFeature(context)
   const backups = backupsFeature(context, encryption, token)
-  const nodes = nodesFeature(context)
+  const volumes = volumesFeature(context)
+  const nodes = nodesFeature(context, volumes)
   const pods = podsFeature(context, nodes)
   const releases = await releasesFeature(context, {
     backups: backups.service,
@@ -54,7 +55,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     apiAddress,
     backups,
     encryption,
-    volumesFeature(context),
+    volumes,
     hasManifests && (await import('./features/manifests/index.ts')).manifestsFeature(context),
     nodes,
     pods,
@@ -67,7 +68,8 @@ export async function createFeatures(context: Context): Promise<Features> {
     siteFeature(context, events, encryption),
     clusterFeature(context, events),
     statusFeature(context, events, apiAddress),
-    config.metrics && (await import('./features/metrics/index.ts')).metricsFeature(context, clock, events),
+    config.metrics &&
+      (await import('./features/metrics/index.ts')).metricsFeature(context, clock, events, volumes),
   ])
   context.chunks.serve((chunk) => readChunkOf(features.all, chunk))
   return { ...features, backups: backups.service, system: releases.system }

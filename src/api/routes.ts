@@ -50,6 +50,16 @@ import type {
   SupportResource,
   VolumeList,
 } from './site-resources.ts'
+import type {
+  SignedVolumeCommand,
+  VolumeBackup,
+  VolumeBackupList,
+  VolumeEvent,
+  VolumeIntent,
+  VolumeProposal,
+  VolumeQuery,
+  VolumeSelection,
+} from './volume-resources.ts'
 
 /** A route that responds with one JSON value. */
 interface Call<Response, Request = undefined> {
@@ -106,6 +116,18 @@ export interface Routes {
   'GET /v1/addresses': Call<AddressList>
   /** The local volumes and their nodes. It needs no quorum. */
   'GET /v1/volumes': Call<VolumeList>
+  /** The backups of volumes on all reachable nodes. */
+  'GET /v1/volumes/backups': Call<VolumeBackupList>
+  /** Backs up volumes now, and waits for the copies. */
+  'POST /v1/volumes/backups': Stream<VolumeEvent<readonly VolumeBackup[]>, VolumeSelection>
+  /** How a move or a restore would go. It changes nothing. */
+  'POST /v1/volumes/proposal': Stream<VolumeEvent<VolumeProposal>, VolumeIntent>
+  /** Starts or cancels one, or deletes data that is set aside. */
+  'POST /v1/volumes/command': Stream<VolumeEvent, SignedVolumeCommand>
+  /** Follows a move or a restore to its end. */
+  'GET /v1/volumes/operation': Stream<VolumeEvent, VolumeQuery>
+  /** The encrypted files of a restic repository. */
+  'GET /v1/volumes/download': Stream<VolumeEvent, VolumeQuery>
   /** The latest certified plan. 404 if there is none yet. */
   'GET /v1/plan': Call<PlanResource>
   /** Why a node has its role and addresses. 404 if there is no plan yet. */

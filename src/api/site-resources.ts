@@ -5,6 +5,7 @@ import type { NodeRole } from '../core/model/plan.ts'
 import type { MachineProtection } from '../core/model/protection.ts'
 import type { Admission } from '../core/model/access.ts'
 import type { MachineName, PlanSummary, Resource, RolloutItem, RolloutResource } from './resources.ts'
+import type { VolumeBackup } from './volume-resources.ts'
 
 // The resources that describe a whole site, as one node sees it. The rules of resources.ts apply. Texts come from other
 // nodes: show them as text.
@@ -290,14 +291,36 @@ export interface VolumeItem {
   /**
    * `stranded`: its node has left, or was removed or banned. `unreachable`: its node has been dead for `dead_after`. Only
    * the volume's own node reports `missing` (no directory) and `orphaned` (a directory without a PersistentVolume).
+   * `outdated`: a restored etcd names data that has moved since. `set-aside`: data that a move or a restore has replaced.
    */
-  readonly state: 'available' | 'unreachable' | 'stranded' | 'missing' | 'orphaned'
+  readonly state:
+    | 'available'
+    | 'unreachable'
+    | 'stranded'
+    | 'missing'
+    | 'orphaned'
+    | 'moving'
+    | 'outdated'
+    | 'set-aside'
+  /** Left out, like all that follows, unless the site backs up volumes. `local`: there is no other machine for a copy. */
+  readonly protection?: 'protected' | 'local' | 'pending' | 'unprotected' | 'off' | 'unsupported'
+  /** Why it is unprotected, and what to do. */
+  readonly problem?: string
+  readonly remedy?: string
+  readonly backup?: VolumeBackup | undefined
+  /** What it takes on its disk, and whether that is more than 85% full. */
+  readonly bytes?: number | undefined
+  readonly isFilling?: boolean | undefined
+  /** Its node has not reported. */
+  readonly isSilent?: boolean
 }
 
 /** The local volumes of all nodes. */
 export interface VolumeList extends Resource<'VolumeList'> {
   /** `cache`: the Kubernetes API did not respond, and this is the last list. `none`: this node has no list. */
   readonly source: 'cluster' | 'cache' | 'none'
+  /** Whether this node backs up and moves volumes. */
+  readonly hasBackups?: boolean
   readonly items: readonly VolumeItem[]
 }
 

@@ -35,6 +35,7 @@ import { statusCommands } from './commands/status.ts'
 import { tokenCommands } from './commands/token.ts'
 import { vmMachineCommands } from './commands/vm-machines.ts'
 import { vmCommands } from './commands/vm.ts'
+import { volumeCommands } from './commands/volume.ts'
 import { waitCommand } from './commands/wait.ts'
 
 /** Commands that belong together in the reference and the manual pages. */
@@ -78,7 +79,13 @@ export const sections: readonly Section[] = [
   ),
   section('Change the cluster', ...rolloutCommands, ...configCommands, ...specCommands),
   section('Manage nodes and access', ...nodeCommands, ...accessCommands),
-  section('Back up and recover', ...backupCommands, ...recoveryCommands, recoveryKeyCommand),
+  section(
+    'Back up and recover',
+    ...backupCommands,
+    ...volumeCommands,
+    ...recoveryCommands,
+    recoveryKeyCommand,
+  ),
   section(
     'Set up a site',
     initCommand,

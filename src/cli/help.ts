@@ -35,6 +35,7 @@ Manage nodes and access:
 
 Back up and recover:
   backup        Save a backup of the cluster to a file; list or verify backups
+  volume        List, back up, restore or move the volumes of applications
   restore       Restore the cluster from a backup file
   recover, heal Recover from a lost majority; reunite two clusters
   rekey         Replace all keys after a server was stolen

@@ -45,7 +45,7 @@ export async function confirmSigning(
   { host, flags, terminal: { stdin, stderr }, signal }: Invocation,
   { action, text }: SigningReview,
 ): Promise<boolean> {
-  const discards = ['restore', 'recover', 'rekey', 'heal'].includes(action)
+  const discards = ['restore', 'recover', 'rekey', 'heal', 'volume'].includes(action)
   if (host === undefined && !discards) return true
   stderr.write(text)
   if (discards && flags.isSet('yes')) return true

@@ -13,7 +13,7 @@ import { retryText } from '../client/goals.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
 import type { Instant } from '../core/model/ids.ts'
 import { shortId } from '../core/model/ids.ts'
-import { formatAge, waitingLabel } from '../core/status/phrases.ts'
+import { bytesText, formatAge, waitingLabel } from '../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../core/status/rollout-machine.ts'
 import { runsApplications } from '../core/model/readiness.ts'
 import { type Column, folded, formatTable, type TableView } from '../terminal/table.ts'
@@ -179,6 +179,9 @@ export function statusText(status: StatusResource, view: TableView): string {
     ...status.conditions.flatMap(({ type, status: state, message }) =>
       type === 'BackedUp' && state !== 'false' ? [['Backup', message] as const] : [],
     ),
+    ...status.conditions.flatMap(({ type, status: state, message }) =>
+      type === 'VolumesProtected' && state !== 'false' ? [['Volumes', message] as const] : [],
+    ),
     ...(isBehind(status.rollout) ? [['Rollout', ownRolloutText(status.rollout)] as const] : []),
   ]
   const awaited =
@@ -241,7 +244,14 @@ const volumeColumns: readonly Column<VolumeItem>[] = [
   { title: 'CLAIM', of: ({ claim }) => claim },
   { title: 'NODE', of: ({ node }) => node },
   { title: 'STATE', of: ({ state }) => state },
-  { title: 'VOLUME', of: ({ name }) => name },
+  { title: 'SIZE', of: ({ bytes }) => (bytes === undefined ? '' : bytesText(bytes)) },
+  { title: 'BACKUP', of: ({ protection = '' }) => protection },
+  {
+    title: 'AGE',
+    of: ({ backup }) => (backup ? formatAge(Math.max(0, Date.now() - backup.takenAt * 1_000)) : ''),
+  },
+  { title: 'COPIES ON', of: ({ backup }) => backup?.places.join(', ') ?? '' },
+  { title: 'VOLUME', of: ({ name }) => name, wide: true },
   { title: 'PATH', of: ({ path }) => path, wide: true },
 ]
 
@@ -249,5 +259,8 @@ export function volumesText({ source, items }: VolumeList, view: TableView): str
   if (source === 'none') return 'This node has no list of volumes yet. It gets one from the Kubernetes API.\n'
   const note =
     source === 'cache' ? 'The Kubernetes API is not responding, so this list may be outdated.\n' : ''
-  return formatTable(volumeColumns, items, view) + note
+  const problems = items.flatMap(({ claim, problem, remedy }) =>
+    problem ? `${claim}: ${problem}. ${remedy}\n` : [],
+  )
+  return formatTable(volumeColumns, items, view) + problems.join('') + note
 }

@@ -1,7 +1,7 @@
 import { AgentError, callRoute, streamRoute } from '../api/call.ts'
 import type { BackupItem, BackupList, BackupReport } from '../api/resources.ts'
 import { apiVersion } from '../api/resources.ts'
-import type { RequestOf, ResponseOf } from '../api/routes.ts'
+import type { RequestOf, ResponseOf, StreamRoute } from '../api/routes.ts'
 import {
   ageIdentity,
   FileCheck,
@@ -164,11 +164,9 @@ async function* remoteParts(session: Session, id: string): AsyncGenerator<Uint8A
 }
 
 /** The lines of a route. Throws the node's error, and ends if the node falls silent. */
-async function* linesOf<R extends 'POST /v1/backups' | 'GET /v1/backups/download'>(
-  { socket, signal }: Session,
-  route: R,
-  request: RequestOf<R>,
-): AsyncGenerator<ResponseOf<R>> {
+export async function* linesOf<
+  R extends Extract<StreamRoute, `${string} /v1/${'backups' | 'volumes'}${string}`>,
+>({ socket, signal }: Session, route: R, request: RequestOf<R>): AsyncGenerator<ResponseOf<R>> {
   const ending = new AbortController()
   const wait = (): NodeJS.Timeout => setTimeout(() => ending.abort(), silenceMs)
   let silence = wait()
@@ -190,13 +188,13 @@ async function* linesOf<R extends 'POST /v1/backups' | 'GET /v1/backups/download
   signal.throwIfAborted()
 }
 
-function explainOldAgent(error: unknown): never {
+export function explainOldAgent(error: unknown): never {
   const isUnknownRoute =
     hasCode(error, 'ERR_USAGE') && /has no (route|\/v1\/)|^no POST /.test((error as Error).message)
   throw isUnknownRoute ? new MusterError('ERR_BACKUP_UNSUPPORTED') : error
 }
 
-function unreachable({ socket }: Session): MusterError {
+export function unreachable({ socket }: Session): MusterError {
   return new MusterError('ERR_AGENT_UNREACHABLE', { path: typeof socket === 'string' ? socket : socket.path })
 }
 

@@ -22,8 +22,10 @@ import type {
   EventQuery,
   PlanHistory,
   SiteResource,
+  VolumeItem,
   VolumeList,
 } from '../api/site-resources.ts'
+import type { VolumeBackup, VolumeBackupList, VolumeSelection } from '../api/volume-resources.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError, usage } from '../errors/index.ts'
 import { agentThrough } from './connect/local-socket.ts'
@@ -62,6 +64,8 @@ import type {
   SpecResult,
   StrategyOptions,
   SupportResult,
+  VolumeOptions,
+  VolumeResult,
   VoucherOptions,
   WaitOptions,
 } from './types.ts'
@@ -464,6 +468,47 @@ export class MusterClient {
   async recoveryKey(source: RecoveryKeySource, options?: RequestOptions): Promise<string> {
     const { recoveryKey } = await import('./recovery-key.ts')
     return recoveryKey(this.#session(options), source)
+  }
+
+  // Save and move volumes
+
+  /** The backups of one claim, or of all, the newest first. */
+  async volumeBackups(claim?: string, options?: RequestOptions): Promise<VolumeBackupList> {
+    const { listVolumeBackups } = await import('./volume-data.ts')
+    return listVolumeBackups(this.#session(options), claim)
+  }
+
+  /** Backs up volumes now, and waits for the copies. */
+  async backUpVolumes(which: VolumeSelection, options?: RequestOptions): Promise<readonly VolumeBackup[]> {
+    const { backUpVolumes } = await import('./volume-data.ts')
+    return backUpVolumes(this.#session(options), which)
+  }
+
+  /** Moves volumes and their pods to another node. From a dead one, it needs `confirm`. */
+  async moveVolumes(claims: readonly string[], options: VolumeOptions = {}): Promise<VolumeResult> {
+    const { changeVolumes } = await import('./volume-data.ts')
+    return changeVolumes(this.#session(options), 'move', claims, options)
+  }
+
+  /** Restores volumes from their backups, and sets aside what that replaces. Needs `confirm`. */
+  async restoreVolumes(claims: readonly string[], options: VolumeOptions = {}): Promise<VolumeResult> {
+    const { changeVolumes } = await import('./volume-data.ts')
+    return changeVolumes(this.#session(options), 'restore', claims, options)
+  }
+
+  /** Restores a backup into a new directory on this computer, which needs restic. */
+  async saveVolume(claim: string, path: string, options: VolumeOptions = {}): Promise<VolumeBackup> {
+    const { saveVolume } = await import('./volume-data.ts')
+    return saveVolume(this.#session(options), claim, path, options)
+  }
+
+  /** Deletes the data of a claim that is set aside. Needs `confirm`. */
+  async discardVolume(
+    claim: string,
+    options: RequestOptions & { readonly node?: string | undefined } = {},
+  ): Promise<readonly VolumeItem[]> {
+    const { discardVolume } = await import('./volume-data.ts')
+    return discardVolume(this.#session(options), claim, options.node)
   }
 
   // Network boot

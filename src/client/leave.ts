@@ -11,7 +11,7 @@ const defaultDrainTimeoutMs = 300_000
 export async function leave(session: Session, options: LeaveOptions): Promise<void> {
   const { wait = true, drainTimeoutMs: drainMs = defaultDrainTimeoutMs } = options
   const request = { cancel: false, ...(options.drain === false ? {} : { drainMs }) }
-  await warnOfStranding(session)
+  await warnOfStranding(session, undefined, options.drain !== false)
   let lastMessage = ''
   for (;;) {
     const { reason, message } = await session.call('POST /v1/leave', request)

@@ -59,7 +59,7 @@ const headings = {
   remove: 'The request removes:',
   'keep-identity': 'The request confirms the identity of:',
   bootstrap: 'The request excludes:',
-} as const satisfies Record<Exclude<SigningReview['action'], 'settings' | RecoveryAction>, string>
+} as const satisfies Record<Exclude<SigningReview['action'], 'settings' | 'volume' | RecoveryAction>, string>
 
 /** Has the ids confirmed that the node gave for some names. Throws ERR_NOT_CONFIRMED. */
 export async function reviewNodes(

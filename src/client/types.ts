@@ -46,6 +46,7 @@ export interface SigningReview {
     | 'keep-identity'
     | 'bootstrap'
     | 'settings'
+    | 'volume'
     | RecoveryAction
   /** The nodes that the caller did not name by id or fingerprint. */
   readonly nodes: readonly NamedNode[]
@@ -182,6 +183,8 @@ export interface BackupConfigOptions extends RequestOptions {
 
 /** Options of `restore`. */
 export interface RestoreOptions extends EpochOptions {
+  /** A key that may read the volumes in the off-site bucket. */
+  readonly credentials?: VolumeOptions['credentials']
   /** Path of a key that only decrypts the backup, such as one that was removed since. Default: the client's key. */
   readonly backupKey?: string | undefined
   /** Also replace k3s' keys. This happens anyway if the cluster's were replaced after the backup was taken. */
@@ -190,6 +193,8 @@ export interface RestoreOptions extends EpochOptions {
 
 /** Options of `recover`. */
 export interface RecoverOptions extends EpochOptions {
+  /** As for `restore`. */
+  readonly credentials?: VolumeOptions['credentials']
   /** As for `restore`. */
   readonly backupKey?: string | undefined
   /** The id of a backup that a surviving node holds, or its beginning. Default: the newest database or backup. */
@@ -341,4 +346,28 @@ export interface NetbootOptions {
   readonly macs?: readonly string[] | undefined
   /** The node's network interface. Default: its only one. */
   readonly interface?: string | undefined
+}
+
+/** Options of a move or a restore of volumes. */
+export interface VolumeOptions extends RequestOptions {
+  /** The name of the node that gets them. */
+  readonly to?: string | undefined
+  /** Uses the last backup up to this time. */
+  readonly at?: Date | undefined
+  /** Restores into a new claim of this name. */
+  readonly newClaim?: string | undefined
+  /** Stops the operation that the same call has started. */
+  readonly cancel?: boolean | undefined
+  /** As for `restore`. */
+  readonly backupKey?: string | undefined
+  /** A key that may list and read the off-site bucket. */
+  readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined
+}
+
+/** Where volumes are after a move or a restore. */
+export interface VolumeResult {
+  /** Empty if there was nothing to do. */
+  readonly node: string
+  /** `takenAt`: the second of the backup that a volume has; undefined if it has all its data. */
+  readonly changes: readonly { readonly claim: string; readonly takenAt: number | undefined }[]
 }

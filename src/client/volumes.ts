@@ -1,15 +1,36 @@
 import type { VolumeItem, VolumeList } from '../api/site-resources.ts'
+import { formatAge } from '../core/status/phrases.ts'
 import { printable } from './review.ts'
 import type { Session } from './session.ts'
 
 // Commands name the volumes that they strand. That never stops one: an agent before 0.4.0 has no list.
 
 /** Warns of the volumes on these nodes; by default, on the node that the client talks to. */
-export async function warnOfStranding(session: Session, nodes?: readonly string[]): Promise<void> {
+export async function warnOfStranding(
+  session: Session,
+  nodes?: readonly string[],
+  areMoved = false,
+): Promise<void> {
   const list = await readVolumes(session)
   if (list === undefined) return
   const names = nodes ?? [(await session.call('GET /v1/status')).assignment?.name]
-  const text = volumeNames(list, ({ node }) => names.includes(node))
+  const isManaged = ({ protection = 'unsupported' }: VolumeItem): boolean => protection !== 'unsupported'
+  for (const item of list.items) {
+    const { claim, node, backup } = item
+    if (backup === undefined) continue
+    const others = backup.places.filter((place) => !names.includes(place))
+    if (names.includes(node) && !areMoved)
+      session.warn(
+        'volumes-stranded',
+        printable(`this strands the volume ${claim}${backupNote(item)}. See \`muster volume move\`.`),
+      )
+    else if (!names.includes(node) && others.length === 0)
+      session.warn('volumes-stranded', printable(`no other node has the last backup of ${claim}`))
+  }
+  const text = volumeNames(
+    list,
+    (item) => names.includes(item.node) && !item.backup && !(areMoved && isManaged(item)),
+  )
   if (text !== '')
     session.warn(
       'volumes-stranded',
@@ -20,6 +41,12 @@ export async function warnOfStranding(session: Session, nodes?: readonly string[
       'volumes-unknown',
       'this node has no list of volumes yet, so it cannot tell whether any are stranded',
     )
+}
+
+export function backupNote({ backup }: VolumeItem): string {
+  if (backup === undefined) return ''
+  const age = formatAge(Math.max(0, Date.now() - backup.takenAt * 1_000))
+  return `; its last backup is ${age} old, on ${backup.places.join(', ')}`
 }
 
 export function readVolumes(session: Session): Promise<VolumeList | undefined> {
@@ -34,7 +61,7 @@ export function volumeNames(
   isAffected: (volume: VolumeItem) => boolean,
 ): string {
   const names = (list?.items ?? [])
-    .filter(isAffected)
+    .filter((item) => item.state !== 'set-aside' && isAffected(item))
     .map(({ name, claim, node }) => `${claim || name} on ${node}`)
   const caveat =
     names.length > 0 && list?.source === 'cache' ? ' (as of the last response of the Kubernetes API)' : ''

@@ -9,6 +9,7 @@ export { FileCheck, fileParts } from '../adapters/backups/file-check.ts'
 export { unsealBackup } from '../adapters/backups/unseal.ts'
 export { writeAtomically } from '../adapters/backups/write-file.ts'
 export { parseOperatorKey } from '../adapters/crypto/operator-key.ts'
+export { runProgram } from '../adapters/exec.ts'
 export { openRecoveryCode } from '../os/secure/recovery-key.ts'
 
 /** For a program that has no identity, and only verifies. */

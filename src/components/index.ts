@@ -34,6 +34,7 @@ import type { AgentConfig } from '../config/index.ts'
 import { birthDigest } from '../core/identity/birth.ts'
 import { bootCodec, nextBoot } from '../core/identity/boot.ts'
 import type { BootRecord } from '../core/identity/boot.ts'
+import { isExecutable } from '../system/files.ts'
 import { machineMarks } from '../system/machine-marks.ts'
 import type { Environment } from '../system/proxy.ts'
 import { realTime, type Time } from '../system/time.ts'
@@ -75,6 +76,7 @@ import { createDataPlane, type ForwarderInit } from './data-plane.ts'
 import { createKubernetes, type Kubernetes, readNodeFlags } from './kubernetes.ts'
 import { type OpenPublished, publishedImages } from './registry.ts'
 import { isInstalled, safeLevel } from './safe-level.ts'
+import type { VolumePorts } from './volumes.ts'
 
 /** What `createComponents` needs. */
 export interface ComponentsInit {
@@ -115,6 +117,9 @@ export interface Components {
   readonly clocks: ClockExchange
   readonly site: SiteExchange
   readonly recoveryKeys: SiteExchange
+  readonly volumeExchange: SiteExchange
+  /** Undefined: restic is not installed. */
+  readonly openVolumes: (() => Promise<VolumePorts>) | undefined
   readonly dateRepair: DateRepair
   readonly crypto: Crypto
   readonly store: Store
@@ -348,6 +353,19 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       clocks: network.clocks,
       site: network.site,
       recoveryKeys: network.recoveryKeys,
+      volumeExchange: network.volumes,
+      openVolumes: process.env['PATH']
+        ?.split(':')
+        .some((directory) => isExecutable(join(directory, 'restic')))
+        ? async () =>
+            (await import('./volumes.ts')).createVolumePorts({
+              root,
+              backup: config.backup,
+              environment: proxyEnvironment(config),
+              seed: opened.seed,
+              hasSystemd: init.services === 'systemd',
+            })
+        : undefined,
       dateRepair,
       crypto,
       store: opened.store,

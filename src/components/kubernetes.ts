@@ -21,7 +21,7 @@ import type { ProbePod, ReadAddons, ReadyNode, UpstreamFinding } from '../core/m
 import type { KubeNodes } from '../core/ports.ts'
 
 export type { Manifest } from '../adapters/k3s/manifests.ts'
-export type { DiskFindings, LocalVolume } from '../adapters/k3s/volumes.ts'
+export type { DiskFindings } from '../adapters/k3s/volumes.ts'
 
 /** What the agent reads and changes in Kubernetes. */
 export interface Kubernetes {

@@ -3,7 +3,7 @@ import type { NodeRole } from '../core/model/plan.ts'
 import type { RelayAddress } from '../core/model/relay.ts'
 import type { BootstrapSetting, ClusterSpec } from '../core/model/spec.ts'
 import type { ApiAddressConfig } from './api-address.ts'
-import type { BackupConfig } from './backup.ts'
+import type { BackupConfig, VolumeSettings } from './backup.ts'
 import type { LogLevel } from './defaults.ts'
 import type { MetricsConfig } from './metrics.ts'
 import type { InstallBlock } from './schema/install.ts'
@@ -59,6 +59,7 @@ export interface AgentConfig {
   readonly k3s: K3sConfig
   /** Left out: no off-site copies. */
   readonly backup?: BackupConfig
+  readonly volumes?: VolumeSettings
   /** Left out: no metrics are served. */
   readonly metrics?: MetricsConfig
   /** Whether the agent may set the clock. Left out: only on a muster image. */

@@ -8,7 +8,7 @@ import { specCodec } from '../core/model/wire.ts'
 import type { AgentConfig, DiscoveryConfig } from './agent-config.ts'
 import { checkApiAddress, readApiAddress } from './api-address.ts'
 import { readApiFrom, readRoutedFrom } from './api-from.ts'
-import { readBackup } from './backup.ts'
+import { readBackup, readVolumes } from './backup.ts'
 import { readBootstrap } from './bootstrap.ts'
 import { defaults } from './defaults.ts'
 import { readK3sSpec } from './k3s-spec.ts'
@@ -102,6 +102,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
       agentEnvironment: environmentOf(root['k3s-agent']?.env),
     },
     ...readBackup(own.backup, statements),
+    ...readVolumes(own.volumes),
     ...readMetrics(own, statements),
     ...(own.set_clock === undefined ? {} : { setClock: own.set_clock }),
     stateDirectory: readFixedPath('state_directory', own, statements, reader),

@@ -1,6 +1,6 @@
 import type { S3Target } from '../core/ports.ts'
 import { readS3Address } from './s3-address.ts'
-import type { BackupBlock } from './schema/backup.ts'
+import type { BackupBlock, VolumesBlock } from './schema/backup.ts'
 import type { Statements } from './statements.ts'
 
 /** Where this node, if it is a server, also copies the backups that it takes. */
@@ -34,4 +34,23 @@ export function readBackup(
     statements.warning('muster.backup.s3.secret_access_key', 'is the ID of an access key, not its secret')
   const address = readS3Address(s3, statements)
   return { backup: { directory, s3: { ...address, accessKeyId, secretAccessKey, proxy: s3.proxy } } }
+}
+
+/** `share` and `keepFree` are percentages of the disk. */
+export interface VolumeSettings {
+  /** Undefined: it depends on the version that bootstrapped the cluster. */
+  readonly isOn: boolean | undefined
+  readonly share: number
+  readonly keepFree: number
+}
+
+export const volumeDefaults: VolumeSettings = { isOn: undefined, share: 25, keepFree: 20 }
+
+export function readVolumes(block: VolumesBlock | undefined): { volumes?: VolumeSettings } {
+  const {
+    backup: isOn,
+    disk_share: share = volumeDefaults.share,
+    keep_free: keepFree = volumeDefaults.keepFree,
+  } = block ?? {}
+  return block === undefined ? {} : { volumes: { isOn, share, keepFree } }
 }

@@ -77,6 +77,8 @@ async function follow(
       client
         .backups(options)
         .then(({ items }) => update({ backups: items }))
+        .then(() => client.volumes(options))
+        .then(({ items }) => update({ volumes: items }))
         .catch(() => undefined)
     }
   }

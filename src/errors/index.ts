@@ -798,6 +798,11 @@ const catalogue = {
     hint: 'Trusted public keys are the `*.pem` files (Ed25519) in /usr/lib/muster/image-keys. Pass a different one with `--key FILE`.',
     exitCode: 1,
   },
+  ERR_VOLUME: {
+    message: 'The volume operation failed: {detail}.',
+    hint: '{remedy} See docs/guides/volumes.md.',
+    exitCode: 1,
+  },
   ERR_BACKUP_FAILED: {
     message: 'No backup was taken: {detail}.',
     hint: 'Run `muster why` on a server. To save an earlier backup, which needs no quorum, see `muster backup list` and use `--id`.',

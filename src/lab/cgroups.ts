@@ -82,6 +82,14 @@ export function commandWithin(groups: readonly string[], command: readonly strin
   return ['sh', '-c', script, 'sh', ...groups, '--', ...command]
 }
 
+/** With cgroup v1, a pod that a backup has frozen survives SIGKILL until it is thawed. */
+export async function thawGroups(labDirectory: string, host = '*'): Promise<void> {
+  const tree = join(mountPoint, 'freezer')
+  if (!existsSync(tree)) return
+  const files = ['-path', `*/${nameOf(labDirectory)}/${host}/*`, '-name', 'freezer.state']
+  await run(['find', tree, ...files, '-exec', 'sh', '-c', 'echo THAWED | tee "$@"', 'sh', '{}', '+'])
+}
+
 /** Removes the groups of a lab, or only those of one host. Their processes must have been killed. */
 export async function removeGroups(labDirectory: string, host?: string): Promise<void> {
   if (!existsSync(mountPoint)) return

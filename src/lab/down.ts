@@ -1,5 +1,5 @@
 import { existsSync, rmSync } from 'node:fs'
-import { removeGroups } from './cgroups.ts'
+import { removeGroups, thawGroups } from './cgroups.ts'
 import { switchesOf } from './namespaces.ts'
 import { endProcess } from './processes.ts'
 import { labAbsent, labHome } from './state.ts'
@@ -19,7 +19,8 @@ export async function clearLab(name: string): Promise<boolean> {
   // The directory is in /tmp, where old files may be cleaned up. Processes are found even without the state file.
   const inits = [...switchesOf(directory), ...(state === undefined ? [] : [state.init])]
   if (!existsSync(directory) && inits.length === 0) return false
-  await Promise.all([...inits, ...(state?.hosts ?? []).map((host) => host.init)].map(endProcess))
+  const ended = [...inits, ...(state?.hosts ?? []).map((host) => host.init)].map(endProcess)
+  await Promise.all([...ended, state?.groups && thawGroups(directory)])
   if (state === undefined || state.groups !== undefined) await removeGroups(directory)
   rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
   labHome.release()

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../errors/index.ts'
 import { signal } from '../system/processes.ts'
 import { startInBackground } from './background.ts'
-import { commandGroups, createHostGroups, removeGroups, settleFirstProcess } from './cgroups.ts'
+import { commandGroups, createHostGroups, removeGroups, settleFirstProcess, thawGroups } from './cgroups.ts'
 import { installedConfigOf, installHost } from './machine/disk.ts'
 import { machineState, startMachine } from './machine/power.ts'
 import { type Enclosure, runInside, startHostNamespaces, type Wiring, wiringOnLan } from './namespaces.ts'
@@ -149,6 +149,8 @@ export async function endAgent(state: LabState, host: LabHost, how: 'SIGKILL' | 
 export async function cutPower(host: LabHost): Promise<void> {
   if (!isAlive(host.init)) return
   signal(host.init.pid, 'SIGKILL')
+  if (await trueWithin(() => !isAlive(host.init), 1_000)) return
+  await thawGroups(dirname(host.root), host.name)
   await trueWithin(() => !isAlive(host.init), 10_000)
 }
 

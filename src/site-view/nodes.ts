@@ -13,6 +13,7 @@ const clusterConditions: ReadonlySet<string> = new Set([
   'EtcdRedundant',
   'BackedUp',
   'VolumesAvailable',
+  'VolumesProtected',
   'ManifestsCurrent',
 ])
 

@@ -1,7 +1,7 @@
 import type { BackupItem } from '../api/resources.ts'
-import type { PlanChange, SiteEvent, SiteResource, SiteRollout } from '../api/site-resources.ts'
+import type { PlanChange, SiteEvent, SiteResource, SiteRollout, VolumeItem } from '../api/site-resources.ts'
 import { majorityOf } from '../core/model/majority.ts'
-import { are, counted } from '../core/status/phrases.ts'
+import { are, bytesText, counted } from '../core/status/phrases.ts'
 import { type RolloutProgress, rolloutStatusText } from '../core/status/rollout-machine.ts'
 import { nodesOf, pathsOf } from './nodes.ts'
 import { problemsOf } from './problems.ts'
@@ -16,6 +16,7 @@ export interface SiteFacts {
   readonly gaps?: readonly string[]
   readonly plans: readonly PlanChange[]
   readonly backups: readonly BackupItem[]
+  readonly volumes?: readonly VolumeItem[]
 }
 
 export const eventsShownMax = 200
@@ -23,7 +24,7 @@ const plansShownMax = 50
 const gapsShownMax = 3
 
 /** The site as both dashboards show it. Pure. It copies named fields only, so a node cannot add anything to a view. */
-export function presentView({ site, events, gaps = [], plans, backups }: SiteFacts): SiteView {
+export function presentView({ site, events, gaps = [], plans, backups, volumes = [] }: SiteFacts): SiteView {
   const nodes = nodesOf(site)
   const problems = problemsOf(site)
   const nowMs = Date.parse(site.time)
@@ -64,6 +65,13 @@ export function presentView({ site, events, gaps = [], plans, backups }: SiteFac
       .slice(-plansShownMax)
       .toReversed()
       .map((plan) => planOf(plan, age)),
+    volumes: volumes.map(({ claim, name, node, state, protection, bytes, backup }) => [
+      claim || name,
+      node,
+      state === 'available' ? (protection ?? state) : state,
+      bytes === undefined ? '' : bytesText(bytes),
+      backup ? `${agoText(age(backup.takenAt * 1_000))}, on ${backup.places.join(', ')}` : '',
+    ]),
     backups: backups.map(({ id, takenAt, bytes, revision, holders }) => ({
       id: id.slice(0, 12),
       ageMs: age(takenAt * 1_000),

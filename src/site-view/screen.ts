@@ -1,5 +1,14 @@
 import type { NodeView, SiteEntry, SiteView, Tone } from './view.ts'
-import { ageText, bySeverity, namesText, outdated, percentText, verdictOf, worstFirst } from './view.ts'
+import {
+  ageText,
+  bySeverity,
+  namesText,
+  outdated,
+  percentText,
+  verdictOf,
+  volumeTitles,
+  worstFirst,
+} from './view.ts'
 
 // The dashboard as lines of ASCII. Words and marks say everything; a tone only adds colour.
 
@@ -85,7 +94,7 @@ function sitePage(site: SiteEntry, { page }: Position, width: number, room: numb
         ]
   const bodies = {
     Overview: (shown: SiteView) => overview(shown, width, room - lost.length),
-    Nodes: (shown: SiteView) => nodeTable(shown.nodes, width, Infinity),
+    Nodes: (shown: SiteView) => [...nodeTable(shown.nodes, width, Infinity), ...volumeLines(shown, width)],
     Events: (shown: SiteView) => [
       ...shown.gaps.flatMap((gap) => paragraph(gap, width, 'faint')),
       ...eventLines(shown, width),
@@ -142,6 +151,13 @@ function overview(view: SiteView, width: number, room: number): readonly Line[] 
   const events = eventLines(view, width, true).slice(0, Math.max(left - nodes.length - 2, 0))
   const recent: readonly Line[] = events.length > 0 ? [[], [['RECENT EVENTS', 'faint']], ...events] : []
   return [...top, ...nodes, ...recent]
+}
+
+function volumeLines({ volumes }: SiteView, width: number): readonly Line[] {
+  const rows = volumes.map((cells) => [' ', ...cells].map((cell): Span => [cell, 'plain']))
+  return rows.length === 0
+    ? []
+    : [[], ...table(['', ...volumeTitles.map((title) => title.toUpperCase())], rows, width)]
 }
 
 function attentionLines(view: SiteView, width: number): readonly Line[] {

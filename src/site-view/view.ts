@@ -28,7 +28,11 @@ export interface SiteView {
   readonly gaps: readonly string[]
   readonly plans: readonly PlanView[]
   readonly backups: readonly BackupView[]
+  /** Rows below `volumeTitles`. */
+  readonly volumes: readonly (readonly string[])[]
 }
+
+export const volumeTitles: readonly string[] = ['Claim', 'Node', 'State', 'Size', 'Last backup']
 
 export interface Figure {
   readonly label: string

@@ -56,9 +56,9 @@ it('takes a long pass for hung only once it makes no progress, and stops without
 })
 
 it('does not count a route as served if its feature may be left out', () => {
-  const volumes = { routes: { 'GET /v1/volumes': vi.fn() } }
-  type Needed = Serving<'volumes'>['routes']
-  expect(assemble([volumes, false]).routes satisfies Needed).toEqual(volumes.routes)
+  const peers = { routes: { 'GET /v1/peers': vi.fn() } }
+  type Needed = Serving<'peers'>['routes']
+  expect(assemble([peers, false]).routes satisfies Needed).toEqual(peers.routes)
   // @ts-expect-error the handler may be missing
-  expect(assemble([[volumes].at(1)]).routes satisfies Needed).toEqual({})
+  expect(assemble([[peers].at(1)]).routes satisfies Needed).toEqual({})
 })

@@ -180,7 +180,13 @@ const simulationsMayImport: readonly string[] = [
 /** What scenario files need besides: they are read as strictly as a configuration, by the same reader. */
 const scenariosMayImport: readonly string[] = [...simulationsMayImport, 'config']
 
-const zodFolders: readonly RegExp[] = [/^src\/config\//, /^src\/(agent\/)?api\//, /^src\/cli\//]
+const zodFolders: readonly RegExp[] = [
+  // Its peer protocol passes on the API's requests.
+  /^src\/agent\/features\/volumes\/protection\//,
+  /^src\/config\//,
+  /^src\/(agent\/)?api\//,
+  /^src\/cli\//,
+]
 
 /** Every broken rule of a tree. */
 export function findViolations(tree: SourceTree): readonly Violation[] {
@@ -216,6 +222,7 @@ const httpClients: Readonly<Record<string, string>> = {
   'src/system/http.ts': 'the shared client',
   'src/adapters/k3s/etcd-leader.ts': 'gRPC',
   'src/adapters/k3s/hang-probes.ts': 'gRPC',
+  'src/adapters/volumes/pods.ts': 'gRPC',
   'src/client/ssh/remote-agent.ts': 'HTTP/2 only carries many connections over one ssh',
   'src/dashboard/page/connection.ts': 'it runs in the browser',
 }
@@ -245,6 +252,14 @@ const waits: Readonly<Record<string, readonly string[]>> = {
   'features/site/index.ts': ['the next line for a watcher'],
   'features/site/observer.ts': ['the expiry of reports', 'the expiry of support files'],
   'features/status/index.ts': ['the next line for a watcher'],
+  'features/volumes/protection/driver.ts': ['the end of the pods in a move'],
+  'features/volumes/protection/index.ts': ['a server for a request'],
+  'features/volumes/protection/operations.ts': [
+    'the end of an operation',
+    'the Kubernetes API for a request',
+  ],
+  'features/volumes/protection/peers.ts': ["the end of a peer's job"],
+  'features/volumes/protection/taker.ts': ['the next second'],
 }
 
 /** Any timer can be made into a loop, so each one has to be listed. */
@@ -298,7 +313,7 @@ function checkFile(file: SourceFile): Violation[] {
       file.path.startsWith('src/') &&
       !zodFolders.some((folder) => folder.test(file.path))
     ) {
-      broken('zod-at-edges', 'zod stands only in the configuration, the API and the command line')
+      broken('zod-at-edges', 'zod stands only in the configuration, the APIs and the command line')
     }
     checkImport(file, each, broken)
   }

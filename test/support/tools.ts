@@ -11,6 +11,7 @@ type Packages = Readonly<Record<string, string>>
 
 export const testPackages: Packages = {
   age: 'age',
+  attr: 'setfattr',
   binutils: 'objcopy',
   'busybox-static': '/usr/share/doc/busybox-static',
   bzip2: 'bzip2',
@@ -45,6 +46,7 @@ export const testPackages: Packages = {
   'qemu-utils': 'qemu-io',
   sbsigntool: 'sbverify',
   shellcheck: 'shellcheck',
+  sqlite3: 'sqlite3',
   'squashfs-tools': 'mksquashfs',
   sudo: 'sudo',
   swtpm: 'swtpm',
@@ -64,6 +66,7 @@ export const testPackages: Packages = {
 /** Only for tests that CI leaves out. */
 export const longTestPackages: Packages = {
   buildah: 'buildah',
+  postgresql: '/usr/lib/postgresql',
   'qemu-efi-aarch64': '/usr/share/AAVMF',
   'qemu-system-arm': 'qemu-system-aarch64',
   skopeo: 'skopeo',
@@ -89,13 +92,20 @@ export async function providePackages(packages: Packages): Promise<void> {
   if (failure !== '') throw new Error(`These tests need the Debian packages ${missing.join(' ')}: ${failure}`)
 }
 
-const minioVersion = '2025.01.20.14.49.07'
+/** Path of MinIO, an S3 server. Debian has none. */
+export function provideMinio(): Promise<string> {
+  return fromCondaForge('minio', 'minio-server', '2025.01.20.14.49.07')
+}
 
-/** Path of MinIO, an S3 server. Debian has none, so it is installed from conda-forge. */
-export async function provideMinio(): Promise<string> {
-  const prefix = cacheDirectory(`minio-${minioVersion}`)
-  const program = join(prefix, 'bin/minio')
-  const from = ['--override-channels', '--channel', 'conda-forge', `minio-server=${minioVersion}`]
+/** Path of restic. It is not in the PATH, so only the labs that ask for it back up their volumes. */
+export function provideRestic(): Promise<string> {
+  return fromCondaForge('restic', 'restic', '0.18.1')
+}
+
+async function fromCondaForge(name: string, packageName: string, version: string): Promise<string> {
+  const prefix = cacheDirectory(`${name}-${version}`)
+  const program = join(prefix, 'bin', name)
+  const from = ['--override-channels', '--channel', 'conda-forge', `${packageName}=${version}`]
   if (!existsSync(program))
     await promisify(execFile)('micromamba', ['create', '--yes', '--prefix', prefix, ...from])
   return program

@@ -5,6 +5,7 @@ import type { OperationName } from './names.ts'
 import { nodes } from './nodes.ts'
 import { recovery } from './recovery.ts'
 import { settings } from './settings.ts'
+import { volumeFaults, volumes } from './volumes.ts'
 
 /** Each arranges what its command needs, such as a dead node, and then attempts it. So any can follow any other. */
 export const operations: Readonly<Record<OperationName, (owner: Owner) => Promise<unknown>>> = {
@@ -12,5 +13,7 @@ export const operations: Readonly<Record<OperationName, (owner: Owner) => Promis
   ...nodes,
   ...recovery,
   ...settings,
+  ...volumes,
+  ...volumeFaults,
   'keys.md': followKeysPage,
 }

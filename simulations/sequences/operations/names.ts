@@ -42,7 +42,29 @@ const events = [
 
 export const operationNames = [...commandOperations, ...events] as const
 
-export type OperationName = (typeof operationNames)[number] | 'keys.md'
+/** For a site with the shop. */
+export const volumeOperations = [
+  'volume backup',
+  'volume move',
+  'volume move, from a dead node',
+  'volume restore',
+  'volume restore, to a new claim',
+  'volume discard',
+  'leave, with a volume',
+] as const
+
+type VolumeFault =
+  | 'power cut at every step of a move'
+  | 'moves are disturbed'
+  | 'a repository is damaged'
+  | 'an hour passes'
+  | 'a node that knows a password is banned'
+
+export type OperationName =
+  | (typeof operationNames)[number]
+  | (typeof volumeOperations)[number]
+  | VolumeFault
+  | 'keys.md'
 
 /** The sections of docs/guides/keys.md that have commands. */
 export const keySections = [
@@ -58,7 +80,7 @@ export const keySections = [
 export const leftOut: Readonly<Record<string, string>> = {
   'it only reads': `status, why, events, support, get *, plan explain, role list, netcheck, wait, kubeconfig, access,
     rollout status, spec show, spec diff, backup list, recovery-key, token show, config site, config show, netboot status,
-    slots, machine status, machine disks, console, version, completion`,
+    volume list, slots, machine status, machine disks, console, version, completion`,
   'it is another spelling of `backup` or `upgrade`': 'backup create, rollout start',
   'it only carries other commands': 'connect, connect stdio, dashboard',
   'it works on files, without a site': `backup verify, backup config, backup identity, init, iso, config init, config validate,

@@ -21,6 +21,7 @@ import {
   untilMissed,
 } from './arrange.ts'
 import { remove } from './nodes.ts'
+import { acceptLoss } from './volumes.ts'
 
 const unattended = '--yes --timeout 5m'
 
@@ -91,7 +92,9 @@ async function replaceMachines(
   expected: number,
   count: number,
 ): Promise<Machine[]> {
+  if (owner.site.shop?.running) await acceptLoss(owner)
   switchOff(owner, ...owner.site.running)
+  if (owner.site.shop) owner.site.shop.objects = {}
   owner.site.appliedManifests.length = 0
   const file = await owner.must(`backup config ${path} --key ${key} --machines ${expected}`)
   if (owner.site.folder !== '') await adopt(owner, file, key)
@@ -136,6 +139,7 @@ export const recovery = {
 
   async recover(owner: Owner) {
     const on = await nodeThat(owner, (node) => serversOf(owner).some((server) => server !== node))
+    if (owner.site.shop) await backUp(owner).then(() => acceptLoss(owner))
     const objects = await survivingObjects(owner, on)
     const lost = owner.nodes.filter((node) => node !== on)
     switchOff(owner, ...lost)

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { createCrypto } from '../../../src/adapters/crypto.ts'
 import { generateSeed, identityFromSeed } from '../../../src/adapters/crypto/identity.ts'
+import { VolumeObjects } from '../../../src/adapters/k3s/volume-objects.ts'
 import { ConnectionGater } from '../../../src/adapters/libp2p/connection-gater.ts'
 import { nodeFileSystem } from '../../../src/adapters/store/file-system.ts'
 import { openState } from '../../../src/adapters/store/open-state.ts'
@@ -8,6 +9,7 @@ import { createBackupFiles } from '../../../src/components/backups.ts'
 import { cancelLeave } from '../../../src/components/cancel-leave.ts'
 import type { Components, ComponentsInit } from '../../../src/components/index.ts'
 import { linkKeys } from '../../../src/components/link-keys.ts'
+import { createVolumePorts } from '../../../src/components/volumes.ts'
 import { birthDigest } from '../../../src/core/identity/birth.ts'
 import { bootCodec, nextBoot } from '../../../src/core/identity/boot.ts'
 import { fromHex, hex } from '../../../src/core/model/bytes.ts'
@@ -24,6 +26,7 @@ import { installationsOf } from './images.ts'
 import { distributionOf, kubernetesOf } from './k3s.ts'
 import type { Machine } from './machine.ts'
 import { Host } from './network.ts'
+import { toolsOf } from './restic.ts'
 
 const unsupported: SiteExchange = { serve: () => undefined, request: async () => 'unsupported' }
 const absent = (): Promise<never> => Promise.reject(new Error('a simulated machine cannot do that'))
@@ -70,6 +73,7 @@ export async function componentsOf(
 ): Promise<Components & { network: Host }> {
   const { config, root, logger } = init
   const { birth, site } = machine
+  const { shop } = site
   const directory = machine.path(config.stateDirectory)
   const fileSystem = { ...nodeFileSystem, lock: async () => ({ release: async () => undefined }) }
   const { store, seed, decision } = await openState({
@@ -106,6 +110,14 @@ export async function componentsOf(
     identity: { keep: () => store.adoptBirth(birth), abandon: () => store.abandon() },
     network,
     chunks: network,
+    volumeExchange: network.volumes,
+    openVolumes:
+      shop &&
+      (async () => ({
+        ...createVolumePorts({ root, backup: config.backup, seed, hasSystemd: false }),
+        tools: toolsOf(machine, shop),
+        objects: new VolumeObjects({ ask: (_, request) => shop.ask(request), askAsNode: absent }),
+      })),
     operators: { serveOperators: (gate) => void (machine.operatorGate = gate) },
     overlay,
     overlayPort,

@@ -1,5 +1,7 @@
 import { hash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { layoutUnder } from '../../../src/adapters/k3s/layout.ts'
+import { Volumes } from '../../../src/adapters/k3s/volumes.ts'
 import type { Kubernetes } from '../../../src/components/kubernetes.ts'
 import type { DataOrigin } from '../../../src/core/k3s/types.ts'
 import type { Backups, Distribution, KubeNode } from '../../../src/core/ports.ts'
@@ -11,8 +13,11 @@ import type { Machine } from './machine.ts'
 const checksumBytes = 32
 const restoreMs = 2_000
 
-async function* encoded({ writes, authority, hasNewKeys }: Snapshot): AsyncGenerator<Uint8Array> {
-  const database = Buffer.from(JSON.stringify({ writes, authority, hasNewKeys }))
+async function* encoded(
+  { writes, authority, hasNewKeys }: Snapshot,
+  objects?: object,
+): AsyncGenerator<Uint8Array> {
+  const database = Buffer.from(JSON.stringify({ writes, authority, hasNewKeys, objects }))
   yield Buffer.concat([database, hash('sha256', database, 'buffer')])
 }
 
@@ -35,6 +40,11 @@ export function distributionOf(machine: Machine, backups: () => Backups): Distri
           const path = machine.path('/var/lib/rancher/snapshot.db')
           await backups().unpack(step.source, path)
           machine.unpacked = JSON.parse(readFileSync(path).subarray(0, -checksumBytes).toString()) as Snapshot
+          if (site.shop)
+            Object.assign(site.shop, {
+              objects: Reflect.get(machine.unpacked, 'objects') as unknown,
+              running: undefined,
+            })
         }
         await sleep(restoreMs)
         await putAside(step.before)
@@ -51,7 +61,7 @@ export function distributionOf(machine: Machine, backups: () => Backups): Distri
     async snapshot() {
       await sleep(100)
       const { etcd } = machine
-      return etcd && { revision: etcd.writes.length, parts: encoded(etcd) }
+      return etcd && { revision: etcd.writes.length, parts: encoded(etcd, site.shop?.objects) }
     },
     kubeconfig: async () => undefined,
     version: async () => 'v1',
@@ -61,9 +71,9 @@ export function distributionOf(machine: Machine, backups: () => Backups): Distri
 const nothing = async (): Promise<undefined> => undefined
 const done = async (): Promise<boolean> => true
 
-/** A Kubernetes without pods or volumes, and with the one manifest that the site's file writes. */
+/** A Kubernetes without pods or volumes but the shop's, and with the one manifest that the site's file writes. */
 export function kubernetesOf(machine: Machine): Kubernetes {
-  const { appliedManifests } = machine.site
+  const { appliedManifests, shop } = machine.site
   const find = async (name: string): Promise<KubeNode> => {
     return {
       name,
@@ -98,7 +108,9 @@ export function kubernetesOf(machine: Machine): Kubernetes {
       },
     },
     names: { onNode: nothing, inPods: nothing },
-    volumes: { list: async () => [], inspect: async () => ({ missing: [], orphaned: [] }), publish: nothing },
+    volumes: shop
+      ? new Volumes(layoutUnder(machine.name), { ask: (_, request) => shop.ask(request) })
+      : { list: async () => [], inspect: async () => ({ missing: [], orphaned: [] }), publish: nothing },
     probe: { install: nothing, remove: nothing, check: async () => ({ kind: 'working' }) },
     addons: async () => [],
     syncUpstreamDns: () => Promise.resolve(undefined),

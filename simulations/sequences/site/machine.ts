@@ -94,6 +94,7 @@ export class Machine {
   powerOff(): void {
     this.#process?.kill()
     this.netbootFile = undefined
+    if (this.site.shop?.running?.on === this) this.site.shop.running = undefined
     this.site.k3s.powerOff(this.index)
   }
 

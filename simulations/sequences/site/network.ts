@@ -3,6 +3,7 @@ import type { ConnectionGater } from '../../../src/adapters/libp2p/connection-ga
 import type { Hash, NodeId } from '../../../src/core/model/ids.ts'
 import type { Message } from '../../../src/core/model/message.ts'
 import type { AccessList, ChunkExchange, Network, NetworkEvent, PeerStatus } from '../../../src/core/ports.ts'
+import type { SiteExchange, SiteResponder } from '../../../src/core/model/site-ports.ts'
 import { Process } from '../sandbox/time.ts'
 
 const latencyMs = 2
@@ -38,6 +39,7 @@ export class Host implements Network, ChunkExchange {
   readonly #process = Process.current
   readonly #links = new Map<NodeId, { readonly host: Host; readonly protocol: string }>()
   readonly #refusals = new WeakMap<Host, string>()
+  #respond: SiteResponder = async () => undefined
   #onEvent: (event: NetworkEvent) => void = () => undefined
   #read: (chunk: Hash) => Promise<Uint8Array | undefined> = async () => undefined
 
@@ -109,6 +111,19 @@ export class Host implements Network, ChunkExchange {
         this.#process.after(latencyMs, () => resolve(bytes ?? 'absent'))
       host.#process.after(latencyMs, () => void host.#read(chunk).then(answer, () => answer()))
     })
+  }
+
+  readonly volumes: SiteExchange = {
+    serve: (respond) => void (this.#respond = respond),
+    request: (peer, request) =>
+      new Promise((resolve) => {
+        const host = this.#links.get(peer)?.host
+        if (host?.gater.isMember(this.self) !== true) return resolve('silent')
+        const answer = (bytes?: Uint8Array): void =>
+          this.#process.after(latencyMs, () => resolve(bytes ?? 'silent'))
+        this.#process.after(5_000, answer)
+        host.#process.after(latencyMs, () => void host.#respond(request, this.self).then(answer))
+      }),
   }
 
   /** Ends the links that may no longer be, and soon dials all other hosts. */

@@ -3,6 +3,7 @@ import { Process, sleep } from '../sandbox/time.ts'
 import { Registry } from './images.ts'
 import { Machine } from './machine.ts'
 import { Lan } from './network.ts'
+import type { Shop } from './shop.ts'
 
 /** The machines, and what they share. It lives in the current directory. */
 export class Site {
@@ -18,6 +19,8 @@ export class Site {
   readonly appliedManifests: string[] = []
   /** The site folder in which the owner works; empty if there is none. */
   folder = ''
+  /** Undefined: the site has no volumes, and no restic. */
+  shop: Shop | undefined
   readonly #timeline = Process.current.timeline
   #activeAt = 0
 

@@ -18,12 +18,17 @@ export function ageIdentity(seed: Uint8Array): string {
   return bech32.encodeFromBytes('AGE-SECRET-KEY-', ed25519.utils.toMontgomerySecret(seed)).toUpperCase()
 }
 
-/** Encrypts the key of one backup to a node: 432 hexadecimal digits. Throws ERR_USAGE. */
-export async function wrapFileKey(fileKey: Uint8Array, node: NodeId): Promise<string> {
+/** Encrypts the key of one backup to a node (432 hexadecimal digits), and to these operator keys. Throws ERR_USAGE. */
+export async function wrapFileKey(
+  fileKey: Uint8Array,
+  node: NodeId,
+  operators: readonly string[] = [],
+): Promise<string> {
   const publicKey = publicKeyOf(node)
   if (publicKey === undefined) throw usage(`${node} is not a node id`)
   const encrypter = new Encrypter()
-  encrypter.addRecipient(ageRecipient(publicKey))
+  for (const key of [publicKey, ...operators.map((one) => Buffer.from(one, 'hex'))])
+    encrypter.addRecipient(ageRecipient(key))
   return Buffer.from(await encrypter.encrypt(fileKey)).toString('hex')
 }
 

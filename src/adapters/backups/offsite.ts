@@ -59,17 +59,7 @@ async function copyToDirectory(
   crypto: OffsiteInit['crypto'],
   context: RetentionContext,
 ): Promise<void> {
-  const { blocks, bavail, bsize, type } = await statfs(directory).catch((error: unknown) => {
-    throw new MusterError('ERR_BACKUP_WRITE', { path: directory, detail: describeErrno(error) })
-  })
-  // A node whose own backups are on that file system, as in a lab, has nothing more durable.
-  if (volatileTypes.has(type) && (await stat(directory)).dev !== (await stat(dirname(backup.path))).dev)
-    throw new MusterError('ERR_BACKUP_WRITE', {
-      path: directory,
-      detail: 'it is in memory, because no disk or share is mounted there',
-    })
-  if (bavail * bsize - backup.manifest.bytes < blocks * bsize * reservedShare)
-    throw new MusterError('ERR_BACKUP_WRITE', { path: directory, detail: 'the disk is almost full' })
+  await requireRoom(directory, dirname(backup.path), backup.manifest.bytes)
   const check = new FileCheck({ name: backup.path, crypto, id: backup.id })
   const write = async (append: (part: Uint8Array) => Promise<void>): Promise<void> => {
     for await (const part of check.pass(borrowedParts(backup.path))) await append(part)
@@ -98,4 +88,25 @@ async function prune(
   }
   for (const backup of expired(found, context, Number.POSITIVE_INFINITY))
     await rm(join(directory, offsiteName(backup)), { force: true })
+}
+
+/** Throws ERR_BACKUP_WRITE unless a directory can keep so many bytes. @param own a path among the node's own backups */
+export async function requireRoom(directory: string, own: string, bytes: number): Promise<void> {
+  const { blocks, bavail, bsize } = await statfs(directory).catch((error: unknown) => {
+    throw new MusterError('ERR_BACKUP_WRITE', { path: directory, detail: describeErrno(error) })
+  })
+  if (await isInMemory(directory, own))
+    throw new MusterError('ERR_BACKUP_WRITE', {
+      path: directory,
+      detail: 'it is in memory, because no disk or share is mounted there',
+    })
+  if (bavail * bsize - bytes < blocks * bsize * reservedShare)
+    throw new MusterError('ERR_BACKUP_WRITE', { path: directory, detail: 'the disk is almost full' })
+}
+
+/** A node whose own backups are on that file system, as in a lab, has nothing more durable. */
+export async function isInMemory(directory: string, own: string): Promise<boolean> {
+  return (
+    volatileTypes.has((await statfs(directory)).type) && (await stat(directory)).dev !== (await stat(own)).dev
+  )
 }

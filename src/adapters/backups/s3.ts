@@ -2,6 +2,7 @@ import { createHash, createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import type { ClientRequest, IncomingMessage } from 'node:http'
+import { text as readText } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import type { S3Target } from '../../core/ports.ts'
 import { sendRequest } from '../../system/http.ts'
@@ -39,8 +40,7 @@ export async function putObject(target: S3Target, upload: S3Upload): Promise<voi
   const [sha256, md5] = [createHash('sha256'), createHash('md5')]
   for await (const part of borrowedParts(upload.path)) for (const hash of [sha256, md5]) hash.update(part)
   const digests = { sha256: sha256.digest('hex'), md5: md5.digest('base64') }
-  const segments = [target.hasBucketInHost ? '' : target.bucket, ...target.prefix.split('/'), upload.name]
-  const url = new URL(`${target.endpoint}/${segments.filter(Boolean).map(encodeSegment).join('/')}`)
+  const url = urlOf(target, keyOf(target, upload.name))
   for (let resets = 0; ; resets++) {
     try {
       return await withRetries(() => putOnce(target, url, digests, upload), upload.signal)
@@ -49,6 +49,54 @@ export async function putObject(target: S3Target, upload: S3Upload): Promise<voi
       if (resets === resetsMax || !['ECONNRESET', 'EPIPE'].includes(code)) throw error
     }
   }
+}
+
+type S3Read = Pick<S3Upload, 'name' | 'signal' | 'environment'>
+
+export function getObject(target: S3Target, read: S3Read): AsyncIterable<Uint8Array> {
+  return get(target, urlOf(target, keyOf(target, read.name)), read)
+}
+
+/** The first thousand folders in a folder. */
+export async function listFolders(target: S3Target, read: S3Read): Promise<readonly string[]> {
+  const url = urlOf(target, [])
+  url.search = `delimiter=%2F&list-type=2&prefix=${encodeSegment(`${keyOf(target, read.name).join('/')}/`)}`
+  const listing = await readText(get(target, url, read))
+  return [...listing.matchAll(/<CommonPrefixes>\s*<Prefix>[^<]*\/([\w-]+)\/</g)].map(([, name]) => name!)
+}
+
+async function* get(
+  target: S3Target,
+  url: URL,
+  { signal, environment: ofMachine = {} }: S3Read,
+): AsyncGenerator<Uint8Array> {
+  const environment = environmentOf(target, ofMachine)
+  const agent = outboundAgent(url, { environment, signal, silenceMs: silence.ms })
+  const send = async (): Promise<IncomingMessage> => {
+    const headers = signedHeaders(target, 'GET', url, { sha256: createHash('sha256').digest('hex'), md5: '' })
+    const response = await sendRequest({ url, headers, agent, silence, signal }).catch((error: unknown) => {
+      throw unreached(url, environment, error)
+    })
+    if (response.statusCode !== 200) await checkResponse(target, url, response)
+    return response
+  }
+  try {
+    yield* await withRetries(send, signal)
+  } finally {
+    agent.destroy()
+  }
+}
+
+function keyOf({ prefix }: S3Target, name: string): readonly string[] {
+  return `${prefix}/${name}`.split('/').filter(Boolean)
+}
+
+function urlOf({ endpoint, bucket, hasBucketInHost }: S3Target, key: readonly string[]): URL {
+  return new URL(`${endpoint}/${[...(hasBucketInHost ? [] : [bucket]), ...key].map(encodeSegment).join('/')}`)
+}
+
+function environmentOf({ proxy }: S3Target, ofMachine: Environment): Environment {
+  return proxy === true ? ofMachine : { HTTPS_PROXY: proxy || '', HTTP_PROXY: proxy || '' }
 }
 
 /** Most refusals come before the first byte is sent. */
@@ -60,8 +108,12 @@ async function sendFile(request: ClientRequest, { path }: S3Upload): Promise<voi
 async function putOnce(target: S3Target, url: URL, digests: Digests, upload: S3Upload): Promise<void> {
   const { bytes, signal, environment: ofMachine = {} } = upload
   const { proxy } = target
-  const environment = proxy === true ? ofMachine : { HTTPS_PROXY: proxy || '', HTTP_PROXY: proxy || '' }
-  const headers = { ...signedHeaders(target, url, digests), 'content-length': bytes, expect: '100-continue' }
+  const environment = environmentOf(target, ofMachine)
+  const headers = {
+    ...signedHeaders(target, 'PUT', url, digests),
+    'content-length': bytes,
+    expect: '100-continue',
+  }
   const body = (request: ClientRequest): Promise<void> => sendFile(request, upload)
   const agent = outboundAgent(url, { environment, signal, silenceMs: silence.ms })
   try {
@@ -96,13 +148,23 @@ async function checkResponse(target: S3Target, { host }: URL, response: Incoming
   throw new Refusal(`${host} responded with ${status}${elsewhere}${reason}`, response)
 }
 
-/** AWS Signature Version 4, for a PUT without a query. */
-function signedHeaders(target: S3Target, url: URL, { sha256, md5 }: Digests): Record<string, string> {
+/** AWS Signature Version 4. A query must be sorted and encoded. */
+function signedHeaders(
+  target: S3Target,
+  method: string,
+  url: URL,
+  { sha256, md5 }: Digests,
+): Record<string, string> {
   const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')
-  const headers = { 'content-md5': md5, host: url.host, 'x-amz-content-sha256': sha256, 'x-amz-date': time }
+  const headers = {
+    ...(md5 && { 'content-md5': md5 }),
+    host: url.host,
+    'x-amz-content-sha256': sha256,
+    'x-amz-date': time,
+  }
   const names = Object.keys(headers).join(';')
   const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`)
-  const request = ['PUT', url.pathname, '', ...lines, '', names, sha256].join('\n')
+  const request = [method, url.pathname, url.search.slice(1), ...lines, '', names, sha256].join('\n')
   const scope = [time.slice(0, 8), target.region, 's3', 'aws4_request']
   const signed = [
     'AWS4-HMAC-SHA256',

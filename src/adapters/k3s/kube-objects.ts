@@ -27,6 +27,8 @@ export interface KubeObject {
     readonly conditions?: readonly KubeCondition[]
     readonly addresses?: readonly { readonly type: string; readonly address: string }[]
     readonly containerStatuses?: readonly {
+      readonly name?: string
+      readonly containerID?: string
       readonly state?: { readonly running?: object; readonly waiting?: { readonly reason?: string } }
     }[]
   }

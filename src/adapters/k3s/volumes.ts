@@ -1,19 +1,9 @@
 import { basename, dirname, join } from 'node:path'
+import { directoryPattern, type LocalVolume } from '../../core/model/volumes.ts'
 import { exists, namesIn } from '../../system/files.ts'
 import type { KubeApi } from './kube-api.ts'
+import type { KubeObject } from './kube-objects.ts'
 import type { K3sLayout } from './layout.ts'
-
-/** A PersistentVolume whose data is on one node. */
-export interface LocalVolume {
-  readonly name: string
-  /** `namespace/name`; empty if it was never bound. */
-  readonly claim: string
-  readonly node: string
-  /** Empty if a driver keeps the data. */
-  readonly path: string
-  /** Seconds since 1970; 0 if unknown. */
-  readonly createdAt: number
-}
 
 /** How this node's disk differs from the cluster's list. */
 export interface DiskFindings {
@@ -21,15 +11,22 @@ export interface DiskFindings {
   readonly orphaned: readonly LocalVolume[]
 }
 
-interface Requirement {
+export interface Requirement {
   readonly key: string
   readonly operator: string
   readonly values?: readonly string[]
 }
 
-interface PersistentVolume {
-  readonly metadata: { readonly name: string; readonly creationTimestamp?: string }
+export interface PersistentVolume {
+  readonly metadata: Partial<KubeObject['metadata']> & {
+    readonly name: string
+    readonly creationTimestamp?: string
+  }
   readonly spec: {
+    readonly accessModes?: readonly string[]
+    readonly capacity?: { readonly storage: string }
+    readonly storageClassName?: string
+    readonly persistentVolumeReclaimPolicy?: string
     readonly claimRef?: { readonly namespace: string; readonly name: string }
     readonly local?: { readonly path: string }
     readonly hostPath?: { readonly path: string }
@@ -47,9 +44,6 @@ const metadata = { name: 'muster-volumes' }
 const configMaps = '/api/v1/namespaces/kube-system/configmaps'
 const configMap = `${configMaps}/${metadata.name}`
 const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system'
-
-/** The directories of local-path: volume, namespace and claim. */
-const directoryName = /^(pvc-[0-9a-f-]{36})_([a-z0-9-]+)_([a-z0-9.-]+)$/
 
 /** The cluster's local volumes. Only servers may list PersistentVolumes, so they keep a ConfigMap for the workers. */
 export class Volumes {
@@ -69,7 +63,8 @@ export class Volumes {
     }
     const answer = await this.#api.ask(as, { path: '/api/v1/persistentvolumes' })
     const { items } = (answer?.body ?? {}) as { readonly items?: readonly PersistentVolume[] }
-    return items?.flatMap((volume) => localVolumeOf(volume) ?? [])
+    const volumes = items?.flatMap((volume) => localVolumeOf(volume) ?? [])
+    return volumes?.some(({ shape }) => shape) ? this.#annotated(volumes) : volumes
   }
 
   /** On a server. Whatever fails is retried by the next call. */
@@ -100,7 +95,7 @@ export class Volumes {
   async inspect(volumes: readonly LocalVolume[], node: string): Promise<DiskFindings> {
     const { root, data } = this.#layout
     const onDisk = (path: string): string => (path.startsWith(root) ? path : join(root, path))
-    const provisioned = volumes.filter(({ path }) => directoryName.test(basename(path)))
+    const provisioned = volumes.filter(({ path }) => directoryPattern.test(basename(path)))
     const missing: LocalVolume[] = []
     for (const volume of volumes.filter((one) => one.node === node && one.path !== ''))
       if (!(await exists(onDisk(volume.path)))) missing.push(volume)
@@ -109,7 +104,7 @@ export class Volumes {
     const parents = provisioned.filter((one) => one.node === node).map(({ path }) => dirname(onDisk(path)))
     for (const parent of new Set([join(data, 'storage'), ...parents]))
       for (const entry of await namesIn(parent)) {
-        const [, name, namespace, claim] = directoryName.exec(entry) ?? []
+        const [, name, namespace, claim] = directoryPattern.exec(entry) ?? []
         if (name !== undefined && !known.has(entry))
           orphaned.push({
             name,
@@ -122,13 +117,30 @@ export class Volumes {
     return { missing, orphaned }
   }
 
+  async #annotated(volumes: readonly LocalVolume[]): Promise<readonly LocalVolume[] | undefined> {
+    const answer = await this.#api.ask('server', { path: '/api/v1/persistentvolumeclaims' })
+    const { items } = (answer?.body ?? {}) as { readonly items?: readonly KubeObject[] }
+    const claims = new Map(
+      items?.map(({ metadata: one }) => [`${one.namespace}/${one.name}`, one.annotations]),
+    )
+    return (
+      items &&
+      volumes.map((volume) => {
+        const own = Object.entries(claims.get(volume.claim) ?? {}).filter(([key]) =>
+          key.startsWith('muster/backup'),
+        )
+        return own.length === 0 ? volume : { ...volume, annotations: Object.fromEntries(own) }
+      })
+    )
+  }
+
   async #published(as: 'server' | 'agent'): Promise<string | undefined> {
     const answer = await this.#api.ask(as, { path: configMap })
     return (answer?.body as { readonly data?: { readonly volumes?: string } } | undefined)?.data?.volumes
   }
 }
 
-function localVolumeOf({
+export function localVolumeOf({
   metadata: { name, creationTimestamp = '' },
   spec,
 }: PersistentVolume): LocalVolume | undefined {
@@ -140,12 +152,15 @@ function localVolumeOf({
     .flatMap(({ values = [] }) => values)
   const [node, other] = new Set(nodes)
   if (node === undefined || other !== undefined) return undefined
-  const { claimRef, local, hostPath } = spec
+  const { claimRef, local, hostPath, storageClassName: storageClass = '', capacity } = spec
+  const isProvisioned =
+    claimRef !== undefined && directoryPattern.exec(basename(local?.path ?? ''))?.[1] === name
   return {
     name,
     claim: claimRef === undefined ? '' : `${claimRef.namespace}/${claimRef.name}`,
     node,
     path: (local ?? hostPath)?.path ?? '',
     createdAt: Date.parse(creationTimestamp) / 1_000 || 0,
+    ...(isProvisioned && { shape: { storageClass, capacity: capacity?.storage ?? '' } }),
   }
 }

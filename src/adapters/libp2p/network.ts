@@ -47,7 +47,7 @@ import { Reachability } from './reachability.ts'
 import { isUrgent } from './send-queue.ts'
 import type { NetworkComponents, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
 import { defaultLimits } from './settings.ts'
-import { Libp2pSite, recoveryKeysProtocol } from './site-exchange.ts'
+import { Libp2pSite, recoveryKeysProtocol, volumesProtocol } from './site-exchange.ts'
 import { isIdle, noteUse } from './spare-links.ts'
 
 /** How long a pair may be without a link, between the end of one and the admission of the next. */
@@ -92,6 +92,7 @@ export async function createNetwork(
       readonly clocks: ClockExchange
       readonly site: SiteExchange
       readonly recoveryKeys: SiteExchange
+      readonly volumes: SiteExchange
     }
 > {
   const key = hostKey(init.identitySeed)
@@ -109,6 +110,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
   readonly clocks: Libp2pClocks
   readonly site: Libp2pSite
   readonly recoveryKeys: Libp2pSite
+  readonly volumes: Libp2pSite
   readonly #logger: NetworkLogger
   readonly #init: NetworkInit
   readonly #limits: NetworkLimits
@@ -147,6 +149,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     this.clocks = new Libp2pClocks(this.#gater)
     this.site = new Libp2pSite(this.#gater)
     this.recoveryKeys = new Libp2pSite(this.#gater, recoveryKeysProtocol)
+    this.volumes = new Libp2pSite(this.#gater, volumesProtocol)
     this.#events = new EventQueue((error) =>
       logger.warn({ error: describe(error) }, 'an event handler failed'),
     )
@@ -252,6 +255,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     await this.clocks.start(libp2p)
     await this.site.start(libp2p)
     await this.recoveryKeys.start(libp2p)
+    await this.volumes.start(libp2p)
     await this.#operators.start(libp2p)
     const end = { upgrader, limits: this.#limits }
     await acceptCircuits(libp2p, (carrier) => this.#isDirectLink(carrier), end)

@@ -20,6 +20,8 @@ export const recoveryKeysProtocol: ExchangeProtocol = {
   requestBytesMax: 64 * 1_024,
 }
 
+export const volumesProtocol: ExchangeProtocol = { id: '/muster/volumes/1', requestBytesMax: 256 * 1_024 }
+
 /** A stream ends after this long, whatever the peer does. */
 const streamTimeoutMs = 10_000
 

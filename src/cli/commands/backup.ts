@@ -9,7 +9,7 @@ import { agentFlags, type Command, type Invocation, outputFlag } from '../comman
 import { backupKeyFlags, signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 
-const volumesNote = 'Persistent volumes are not in a backup: save them separately (docs/guides/backups.md).'
+const volumesNote = 'Persistent volumes are not in a backup: `muster volume list` shows their own.'
 
 const create: Command = {
   path: ['backup', 'create'],

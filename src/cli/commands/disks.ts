@@ -468,10 +468,17 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
 async function printOwnVolumes(invocation: Invocation): Promise<void> {
   const { items } = await (await clientOf(invocation)).volumes(optionsOf(invocation))
   const { assignment } = await statusOf(invocation)
-  for (const { name, claim, path } of items.filter(({ node }) => node === assignment?.name))
-    invocation.terminal.stderr.write(
-      `warning: this node has the only copy of the volume ${claim || name}${path && `, in ${path}`}\n`,
-    )
+  const { backupNote } = await import('../../client/volumes.ts')
+  const warn = (what: string): void =>
+    void invocation.terminal.stderr.write(`warning: this node has ${what}\n`)
+  for (const item of items) {
+    const { name, claim, path, node, state, backup } = item
+    const what = state === 'set-aside' ? 'replaced data' : `the only ${backup ? 'current ' : ''}copy`
+    if (node === assignment?.name)
+      warn(`${what} of the volume ${claim || name}${path && `, in ${path}`}${backupNote(item)}`)
+    else if (backup?.places.every((place) => place === assignment?.name))
+      warn(`the only copy of the last backup of ${claim}`)
+  }
 }
 
 async function leaveIfPossible(

@@ -17,7 +17,8 @@ export const nodeCommands: readonly Command[] = [
     summary: 'Drain this node and remove it from the cluster permanently',
     description: `The drain respects pod disruption budgets. A server then hands its role to a worker; if there is none to take it, the
 request is refused. The node's address is released, k3s is stopped, and the node deletes its cluster credentials; pod
-data stays. The servers delete its Kubernetes Node object. The command waits until the node has left.`,
+data stays. The servers delete its Kubernetes Node object. The command waits until the node has left. If the
+site backs up its volumes, they move to other nodes before the drain.`,
     flags: {
       cancel: { type: 'boolean', summary: 'cancel the leave request: the node stays, or rejoins' },
       'no-wait': { type: 'boolean', summary: 'send the leave request and return immediately' },

@@ -5,6 +5,7 @@ import { timeoutMsOf, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Flag, type Invocation, timeFlag } from '../command.ts'
 import { printingNewToken } from '../new-token.ts'
 import { backupKeyFlags, signingFlags } from '../operator-key.ts'
+import { credentialsFlag, credentialsOf } from './volume.ts'
 
 const lostFlag: Flag = {
   type: 'string',
@@ -29,11 +30,12 @@ export const recoveryCommands: readonly Command[] = [
     summary: 'Restore the Kubernetes objects from a backup file, on new machines or in a running cluster',
     description: `On new machines, boot them first: they bootstrap an empty cluster, which the backup then replaces. The file is verified
 and compared with the cluster before anything changes. The API is down during the restore, and all pods restart after
-it. Volumes are not in a backup.`,
+it. Volumes whose data is gone then come back from their own backups.`,
     positionals: [{ name: 'FILE' }],
     flags: {
       lost: lostFlag,
       ...backupKeyFlags,
+      ...credentialsFlag,
       rekey: { type: 'boolean', summary: 'also replace the CAs, passwords and keys that the backup holds' },
       ...commonFlags,
     },
@@ -42,6 +44,7 @@ it. Volumes are not in a backup.`,
       const options = {
         lost: lostOf(invocation),
         backupKey: invocation.flags.text('backup-key'),
+        credentials: credentialsOf(invocation),
         rekey: invocation.flags.isSet('rekey'),
       }
       const [path = ''] = invocation.words
@@ -66,6 +69,7 @@ sides stay separate until you run \`muster heal\`.`,
         summary: 'use this backup from `muster backup list`, not the newest data',
       },
       ...backupKeyFlags,
+      ...credentialsFlag,
       database: { type: 'boolean', summary: "use a server's database, even if a backup is newer" },
       ...commonFlags,
     },
@@ -75,6 +79,7 @@ sides stay separate until you run \`muster heal\`.`,
         lost: lostOf(invocation),
         backup: invocation.flags.text('backup'),
         backupKey: invocation.flags.text('backup-key'),
+        credentials: credentialsOf(invocation),
         database: invocation.flags.isSet('database'),
       }
       report(invocation, await call(invocation, (client, wait) => client.recover({ ...wait, ...options })))

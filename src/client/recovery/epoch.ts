@@ -9,6 +9,7 @@ import { rotateToken } from '../access.ts'
 import { findBackup, listBackups, type OpenedBackup, openBackup, uploadBackup } from '../backups.ts'
 import type { Session } from '../session.ts'
 import type { RecoverOptions, RecoveryResult, RekeyOptions, RestoreOptions, WaitOptions } from '../types.ts'
+import { recoverVolumes } from '../volume-data.ts'
 import { waitFor } from '../wait.ts'
 import { checkFit, mayHaveReplacedKeys } from './fit.ts'
 import { type Submitted, submitIntent } from './intent.ts'
@@ -50,7 +51,7 @@ export async function restore(
   const site = await readSite(session).catch(options.backupKey === undefined ? explainOtherKey : undefined)
   const running = runningRestore(site)
   if (running?.backup === backup.id && (running.newKeys || options.rekey !== true))
-    return followRestore(session, site, options)
+    return followWithVolumes(session, site, options)
   checkLost(site, options.lost ?? [])
   const first = firstServerOf(
     site,
@@ -59,7 +60,7 @@ export async function restore(
   const intent = await fromBackup(session, site, first, backup, options.rekey)
   await review(session, site, { ...intent, action: 'restore' })
   await uploadBackup(session, path)
-  return followRestore(session, (await begin(session, site, intent)).site, options)
+  return followWithVolumes(session, (await begin(session, site, intent)).site, options)
 }
 
 /** New machines bootstrap an empty cluster first. Throws ERR_RECOVERY_REFUSED if they are too few for that. */
@@ -93,7 +94,7 @@ export async function recover(session: Session, options: RecoverOptions): Promis
   if (backup !== undefined && database) throw usage('choose one source: --backup or --database')
   const running = runningRestore(site)?.backup
   if (running !== undefined && (database ? running === '' : running.startsWith(backup ?? '')))
-    return followRestore(session, site, options)
+    return followWithVolumes(session, site, options)
   checkLost(site, options.lost ?? [])
   if (hasEtcdQuorum(site) && hasVotersQuorum(site))
     throw refused(
@@ -111,7 +112,7 @@ export async function recover(session: Session, options: RecoverOptions): Promis
       }
     : await fromSurvivors(session, site, false, options)
   await review(session, site, { ...intent, action: 'recover' })
-  return followRestore(session, (await begin(session, site, intent)).site, options)
+  return followWithVolumes(session, (await begin(session, site, intent)).site, options)
 }
 
 export async function rekey(
@@ -235,6 +236,17 @@ async function begin(
     revocations,
     [],
   )
+}
+
+async function followWithVolumes(
+  session: Session,
+  begun: RecoveryResource,
+  options: RestoreOptions,
+): Promise<RecoveryResult> {
+  const result = await followRestore(session, begun, options)
+  const lost = (options.lost ?? []).flatMap((word) => matching(word, begun.items).map(({ name }) => name))
+  await recoverVolumes(session, lost, options)
+  return result
 }
 
 /** Waits until the API of the new epoch is ready. */

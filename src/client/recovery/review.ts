@@ -51,7 +51,7 @@ export async function review(session: Session, site: RecoveryResource, intent: I
     ],
     source !== 'running' && [
       'Outage',
-      `The API is down until ${first.name} has restored etcd. Then all pods restart. Volumes are not touched, and are in no backup.`,
+      `The API is down until ${first.name} has restored etcd. Then all pods restart. Volumes on these nodes keep their data.`,
     ],
     site.hasPendingChanges && [
       'Dropped',
@@ -92,7 +92,7 @@ export function describeOtherKeys(
 async function describeVolumes(
   session: Session,
   site: RecoveryResource,
-  { source }: Intent,
+  { source, action }: Intent,
 ): Promise<readonly (readonly [string, string] | false)[]> {
   const list = await readVolumes(session)
   const here = site.items.filter((node) => isHere(site, node)).map(({ name }) => name)
@@ -103,15 +103,21 @@ async function describeVolumes(
     list,
     ({ createdAt }) => isForeign || createdAt >= (backup?.takenAt ?? Infinity),
   )
+  const areRestored = list?.hasBackups === true && action !== 'rekey'
   return [
-    stranded !== '' && ['Stranded', `Volumes of absent nodes: ${stranded}. Their pods cannot run elsewhere.`],
+    stranded !== '' && [
+      'Stranded',
+      `Volumes of absent nodes: ${stranded}. ${areRestored ? 'Those of lost nodes then come back from their backups.' : 'Their pods cannot run elsewhere.'}`,
+    ],
     orphaned !== '' && [
       'Orphaned',
       `Volumes that the backup does not know: ${orphaned}. Their data stays on disk, unused.`,
     ],
     isForeign && [
       'Volumes',
-      "The backup's local volumes have no data here. `muster get volumes` lists them afterwards.",
+      areRestored
+        ? 'They then come back from their off-site backups.'
+        : "The backup's local volumes have no data here. `muster get volumes` lists them afterwards.",
     ],
   ]
 }

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { flag, path, pattern, text } from './fields.ts'
+import { flag, path, pattern, text, whole } from './fields.ts'
 
 type S3Key = 'endpoint' | 'region' | 'bucket' | 'prefix' | 'access_key_id' | 'secret_access_key'
 
@@ -67,3 +67,26 @@ export const backupSchema: z.ZodType<BackupBlock | undefined> = z
   })
   .optional()
   .describe('Off-site copies of the encrypted backups. Backups on the nodes need no setting.')
+
+export interface VolumesBlock {
+  backup?: boolean | undefined
+  disk_share?: number | undefined
+  keep_free?: number | undefined
+}
+
+/** Schema of the block `muster.volumes:`. */
+export const volumesSchema: z.ZodType<VolumesBlock | undefined> = z
+  .strictObject({
+    backup: flag(
+      'Whether muster backs up and moves `local-path` volumes. By default it does, unless a version before 0.4.0 bootstrapped the cluster.',
+    ),
+    disk_share: whole(1, 90, "The percentage of a node's disk that backups of volumes may take.", 25),
+    keep_free: whole(
+      6,
+      90,
+      'The percentage that they leave free. The kubelet deletes images below 15, and evicts pods below 5.',
+      20,
+    ),
+  })
+  .optional()
+  .describe('Backups of volumes.')

@@ -4,8 +4,8 @@ import * as limits from '../../core/model/limits.ts'
 import { defaultSpec, defaultTimers } from '../../core/model/spec.ts'
 import type { SpecTimers } from '../../core/model/spec.ts'
 import { defaults, type LogLevel } from '../defaults.ts'
-import type { BackupBlock } from './backup.ts'
-import { backupSchema } from './backup.ts'
+import type { BackupBlock, VolumesBlock } from './backup.ts'
+import { backupSchema, volumesSchema } from './backup.ts'
 import { duration, flag, oneOf, path, text, texts, whole } from './fields.ts'
 
 /** How the cluster is bootstrapped: one of `expect`, `voters`, `single`, `auto`. */
@@ -108,6 +108,7 @@ export interface MusterBlock {
   overlay?: { mtu?: number | undefined } | undefined
   k3s?: OwnK3sBlock | undefined
   backup?: BackupBlock | undefined
+  volumes?: VolumesBlock | undefined
   metrics?: { listen?: string | undefined } | undefined
   timers?: { [Key in TimerKey]?: string | undefined } | undefined
   set_clock?: boolean | undefined
@@ -397,6 +398,7 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
       .describe('Settings of the overlay interface.'),
     k3s,
     backup: backupSchema,
+    volumes: volumesSchema,
     metrics: z
       .strictObject({
         listen: z

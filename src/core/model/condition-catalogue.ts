@@ -1425,22 +1425,47 @@ export const conditionCatalogue = {
       },
     ],
   },
+  VolumesProtected: {
+    meaning:
+      'Whether every [local volume](../guides/volumes.md) has a recent backup, and room to grow. Shown only if there are any; it never affects readiness.',
+    cases: [
+      { status: 'true', reasons: ['Protected'], cause: 'No backup has failed or is overdue.' },
+      {
+        status: 'false',
+        reasons: ['VolumesUnprotected'],
+        cause: 'A backup or its copy has failed or is overdue, or a claim has an invalid annotation.',
+        action: 'Follow the hint, then run `muster volume backup`.',
+      },
+      {
+        status: 'false',
+        reasons: ['VolumeDiskFilling'],
+        cause: "A volume's disk is more than 85% full.",
+        action: 'Free some space, or run `muster volume move`.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['Off'],
+        cause: 'The site has not turned volume backups on, or lacks restic or an operator key.',
+        action: 'Set `muster.volumes.backup: true`, and install restic.',
+      },
+    ],
+  },
   VolumesAvailable: {
     meaning:
-      'Whether every [local volume](../getting-started/first-application.md#stranded-volumes) has its node and its data. Shown only if there are any; it never affects readiness.',
+      'Whether every [local volume](../guides/volumes.md#states) has its node and its data. Shown only if there are any; it never affects readiness.',
     cases: [
       { status: 'true', reasons: ['Available'], cause: 'This node knows of no volume that is stranded.' },
       {
         status: 'false',
         reasons: ['VolumesStranded', 'VolumesUnreachable'],
         cause: "A volume's node is no longer in the cluster, or has been dead for `dead_after`.",
-        action: 'Bring the node back, or delete the claim and its PersistentVolume to start empty.',
+        action: 'Bring the node back, or run `muster volume move CLAIM` to go on from its last backup.',
       },
       {
         status: 'false',
         reasons: ['VolumeDataMissing'],
         cause: 'A volume names this node, but its directory is not there. The machine was reset or replaced.',
-        action: 'Copy the data back to its path, or delete the claim to start empty.',
+        action: 'Run `muster volume move CLAIM`. Without a backup, delete the claim to start empty.',
       },
       {
         status: 'false',

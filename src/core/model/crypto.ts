@@ -24,6 +24,8 @@ export type SigningLabel =
   | 'muster/erase/1'
   | 'muster/netboot/1'
   | 'muster/recovery-key/1'
+  | 'muster/volume-catalog/1'
+  | 'muster/volume-command/1'
 
 /**
  * Port: signatures and digests over *values*, not bytes: the real one encodes them as canonical CBOR, a simulator can

@@ -71,7 +71,7 @@ function summaryOf({ survey, ageMs }: BackedUpInput): string {
       ? 'no reachable node has it'
       : `${counted(holders.length, 'node')} ${holders.length === 1 ? 'has' : 'have'} it (${listed(holders.map(({ name }) => name))})`
   const loss = servers.length === 1 ? ` ${lossText(survey, age)}` : ''
-  return `The latest backup is ${age} old; ${place}.${loss}${trialText(survey)} Volumes are not backed up.`
+  return `The latest backup is ${age} old; ${place}.${loss}${trialText(survey)}`
 }
 
 function lossText({ nodes, servers, latest }: Survey, age: string): string {

@@ -175,3 +175,9 @@ export function rebootHint(
   if (down.length === 0 || !down.every(isRebooting)) return undefined
   return `${listed(down.map(({ name }) => name))} ${are(down.length)} rebooting for a rollout. No action is needed.`
 }
+
+/** For example `1.5 GB`. */
+export function bytesText(bytes: number): string {
+  if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`
+  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`
+}

@@ -2,6 +2,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { EventView, SiteView } from '../../site-view/view.ts'
 import { Ago, Card, Empty, matches, Search } from './parts.tsx'
+import { volumeTitles } from '../../site-view/view.ts'
 
 export function EventList(props: {
   readonly events: readonly EventView[]
@@ -107,6 +108,31 @@ export function Backups({ view }: { readonly view: SiteView }): VNode {
           </tbody>
         </table>
       )}
+    </Card>
+  )
+}
+
+export function Volumes({ view }: { readonly view: SiteView }): VNode {
+  return (
+    <Card title="Volumes">
+      <table>
+        <thead>
+          <tr>
+            {volumeTitles.map((title) => (
+              <th key={title}>{title}</th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {view.volumes.map((cells, row) => (
+            <tr key={row}>
+              {cells.map((cell, column) => (
+                <td key={column}>{cell}</td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
     </Card>
   )
 }

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact'
 import type { SiteView } from '../../site-view/view.ts'
 import type { LabHostView } from '../messages.ts'
-import { Backups, Events, Plans } from './history.tsx'
+import { Backups, Events, Plans, Volumes } from './history.tsx'
 import { Nodes } from './nodes.tsx'
 import { Overview } from './overview.tsx'
 import { Mark } from './parts.tsx'
@@ -40,6 +40,7 @@ export function Site(props: {
       {tab === 'Nodes' && <Nodes view={view} />}
       {tab === 'Events' && <Events view={view} />}
       {tab === 'Plans' && <Plans view={view} />}
+      {tab === 'Backups' && view.volumes.length > 0 && <Volumes view={view} />}
       {tab === 'Backups' && <Backups view={view} />}
     </>
   )

@@ -102,6 +102,8 @@ export const basePackages: readonly string[] = [
   'openssh-server',
   'procps',
   'qemu-guest-agent',
+  // It backs up volumes.
+  'restic',
   'sudo',
   'systemd',
   'systemd-boot',

@@ -10,6 +10,7 @@ import { createLab, type Lab } from '../../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { imageIn } from '../support/rollout.ts'
+import { useRestic } from './database.ts'
 import { withShop } from './manifest.ts'
 import { startClient } from './shop.ts'
 
@@ -20,7 +21,8 @@ export async function createShopSite(
   healthSeconds: number = 120 * timeFactor,
 ): Promise<Lab> {
   const { token, operatorKey } = newNetwork({ name: 'shop' })
-  const more = '  k3s: {disable: [metrics-server]}\n'
+  const more = '  k3s: {disable: [metrics-server]}\n  volumes: {keep_free: 6}\n'
+  await useRestic()
   const images = mkdtempSync(join(tmpdir(), 'muster-shop-'))
   try {
     const lab = await createLab({

@@ -8,13 +8,22 @@ import type { Lab } from '../../../src/lab/lab.ts'
 import type { LabFault } from '../../../src/lab/machine/lab-image.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
 import { hostOf } from '../../../src/lab/state.ts'
-import { isAlive } from '../../../src/lab/processes.ts'
 import { until } from '../../support/site.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { settled } from '../support/disasters.ts'
 import { eventually } from '../support/kubernetes.ts'
 import { withNarrowPath } from '../support/narrow-path.ts'
 import { imageIn, rolloutUntil, startsOf, versionOn } from '../support/rollout.ts'
+import {
+  checkBackups,
+  deleteDatabase,
+  hasDatabase,
+  hostsOn,
+  loseDatabaseHost,
+  moveDatabase,
+  readWithPlainRestic,
+  startDatabase,
+} from './database.ts'
 import { withShop } from './manifest.ts'
 import { type Outages, outagesOf } from './samples.ts'
 import { checkShop, samplesSince, shopAnswers, volumeHost } from './shop.ts'
@@ -28,6 +37,7 @@ export const steps = {
   'kill -9 of all agents, then of a forwarder': killDuringStream,
   'config apply': addVolume,
   'image rollout': rollOutImage,
+  'backups and moves of a database': protectDatabase,
   'power cut of the first node': (lab: Lab): Promise<void> => cutPower(lab, 0),
   'power cut of the second node': (lab: Lab): Promise<void> => cutPower(lab, 1),
   'power cut of the third node': (lab: Lab): Promise<void> => cutPower(lab, 2),
@@ -44,10 +54,6 @@ export async function playStep(lab: Lab, step: (lab: Lab) => Promise<void>): Pro
   await settled(lab, hostsOn(lab), 3)
   await checkShop(lab, hostsOn(lab), since)
   return outagesOf(samplesSince(lab, since))
-}
-
-function hostsOn(lab: Lab): readonly string[] {
-  return lab.hosts.filter(({ init }) => isAlive(init)).map(({ name }) => name)
 }
 
 async function succeed(lab: Lab, host: string, ...command: readonly string[]): Promise<string> {
@@ -160,8 +166,10 @@ export async function rollOutBrokenImage(lab: Lab): Promise<void> {
 async function cutPower(lab: Lab, position: number): Promise<void> {
   const host = hostsOn(lab)[position]!
   const hasVolumes = host === (await volumeHost(lab, hostsOn(lab)))
+  const whileOff = (): Promise<void> => shopAnswers(lab, hostsOn(lab), hasVolumes ? [] : ['orders'])
+  if (hasDatabase(lab, host)) return loseDatabaseHost(lab, whileOff).then(() => deleteDatabase(lab))
   await lab.cutPower(host)
-  await shopAnswers(lab, hostsOn(lab), hasVolumes ? [] : ['orders'])
+  await whileOff()
   await lab.start(host)
 }
 
@@ -207,4 +215,9 @@ async function restoreOnTrial(lab: Lab): Promise<void> {
   // Where kubectl looks on a real machine. The lab's KUBECONFIG names another file.
   for (const host of hostsOn(lab))
     await succeed(lab, host, 'kubectl', '--kubeconfig', '/etc/rancher/k3s/k3s.yaml', 'get', 'nodes')
+}
+
+/** The database stays until the power cut of its node. */
+async function protectDatabase(lab: Lab): Promise<void> {
+  for (const step of [startDatabase, checkBackups, readWithPlainRestic, moveDatabase]) await step(lab)
 }

@@ -263,6 +263,42 @@ export const eventCatalogue = {
     isLogged: true,
     meaning: '`muster leave --cancel` ran on the node.',
   },
+  VolumeBackupFailed: {
+    scope: 'node',
+    level: 'warn',
+    isLogged: true,
+    meaning: 'A backup of a volume, or its copy, has failed.',
+  },
+  VolumeBackupDamaged: {
+    scope: 'node',
+    level: 'warn',
+    isLogged: true,
+    meaning: 'A repository of volume backups is damaged, and no other copy could repair it.',
+  },
+  VolumeMoved: {
+    scope: 'node',
+    level: 'info',
+    isLogged: true,
+    meaning: 'A volume was moved or restored.',
+  },
+  VolumeMoveFailed: {
+    scope: 'node',
+    level: 'warn',
+    isLogged: true,
+    meaning: 'A move or a restore of a volume was given up.',
+  },
+  VolumeSetAside: {
+    scope: 'node',
+    level: 'info',
+    isLogged: true,
+    meaning: 'The node keeps data that a move or a restore has replaced.',
+  },
+  VolumeDiscarded: {
+    scope: 'node',
+    level: 'info',
+    isLogged: true,
+    meaning: 'An operator has deleted such data.',
+  },
   NetbootOpened: {
     scope: 'node',
     level: 'info',

@@ -1,4 +1,4 @@
-import type { ControllerItem } from '../../../api/site-resources.ts'
+import type { ControllerItem, VolumeItem } from '../../../api/site-resources.ts'
 import { conditionCatalogue } from '../../../core/model/condition-catalogue.ts'
 import { shownBackups } from '../../../core/backups/shown.ts'
 import { majorityOf } from '../../../core/model/majority.ts'
@@ -29,6 +29,7 @@ export interface MetricsInput {
   readonly certificates: readonly CertificateDates[]
   readonly overlay: Pick<OverlayTotals, 'sentBytes' | 'receivedBytes' | 'drops'>
   readonly controllers: readonly ControllerItem[]
+  readonly volumes?: readonly VolumeItem[]
   readonly events: ReadonlyMap<string, number>
 }
 
@@ -193,6 +194,32 @@ export const metricCatalogue: readonly Metric[] = [
     type: 'gauge',
     help: 'When the newest backup on this node was taken. Only on nodes that hold one.',
     read: ({ view }) => shownBackups(view.own).latest?.takenAt,
+  },
+  {
+    name: 'muster_volumes',
+    type: 'gauge',
+    help: "The site's local volumes by state. One that is `unprotected` or `filling` its disk is also counted under that.",
+    labels: ['state'],
+    read: ({ volumes = [] }) =>
+      counts(
+        [
+          'available',
+          'moving',
+          'unreachable',
+          'stranded',
+          'missing',
+          'outdated',
+          'orphaned',
+          'set-aside',
+          'unprotected',
+          'filling',
+        ],
+        volumes.flatMap(({ state, protection = '', isFilling }) => [
+          state,
+          protection,
+          isFilling ? 'filling' : '',
+        ]),
+      ),
   },
   {
     name: 'muster_certificate_expiry_timestamp_seconds',

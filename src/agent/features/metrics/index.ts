@@ -8,6 +8,7 @@ import type { EventsFeature } from '../events/index.ts'
 import type { MetricsInput } from './catalogue.ts'
 import { metricsText } from './exposition.ts'
 import { OverlayTotals } from './overlay-totals.ts'
+import type { VolumesFeature } from '../volumes/index.ts'
 
 /** The address may not exist yet, as that of the overlay. */
 const retryMs = 5_000
@@ -22,6 +23,7 @@ export function metricsFeature(
   context: Context,
   { clock, k3s }: ClockFeature,
   events: EventsFeature,
+  volumes?: VolumesFeature,
 ): Feature {
   const { config, view, status, time, runtime, logger } = context
   const { host, port } = config.metrics!
@@ -33,6 +35,7 @@ export function metricsFeature(
     clock: clock.state,
     certificates: k3s.certificates,
     events: events.counts,
+    volumes: volumes?.items() ?? [],
     controllers: runtime.items,
     overlay: totals.add(view().overlay),
   })

@@ -5,6 +5,7 @@ import type { Context, Serving } from '../../runtime/feature.ts'
 import { Demotions } from './demotion.ts'
 import { OwnNode } from './own-node.ts'
 import { NodeReconciler } from './reconciler.ts'
+import type { VolumesFeature } from '../volumes/index.ts'
 
 export type NodesFeature = Serving<'leave' | 'drain'> & {
   readonly own: OwnNode
@@ -15,8 +16,8 @@ export type NodesFeature = Serving<'leave' | 'drain'> & {
 export const kubernetesPace = { everyMs: 2_000, failure: { reason: 'NodesUnseen', level: 'debug' } } as const
 
 /** Drains nodes, and keeps their Node objects in line with the plan. */
-export function nodesFeature(context: Context): NodesFeature {
-  const init = { ...context, nodes: context.kubernetes.nodes }
+export function nodesFeature(context: Context, volumes?: VolumesFeature): NodesFeature {
+  const init = { ...context, nodes: context.kubernetes.nodes, evacuate: volumes?.evacuate }
   const [own, reconciler, demotions] = [new OwnNode(init), new NodeReconciler(init), new Demotions(init)]
   // A pass makes requests for each of hundreds of nodes or pods.
   const pace = { ...kubernetesPace, hangsAfterMs: 3_600_000 }

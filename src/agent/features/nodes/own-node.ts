@@ -6,6 +6,8 @@ import type { KubeNodes } from '../../../core/ports.ts'
 import type { Agent } from '../../agent.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { Drain } from './drain.ts'
+import type { VolumesFeature } from '../volumes/index.ts'
+import { Evacuation } from './evacuation.ts'
 
 /** The caller of `restart` repeats the call. If it stops for this long, the reboot counts as cancelled. */
 const restartHoldMs = 120_000
@@ -13,6 +15,7 @@ const restartHoldMs = 120_000
 export interface OwnNodeInit extends Uses<'logger' | 'now'> {
   readonly nodes: KubeNodes
   readonly agent: Pick<Agent, 'view' | 'request'>
+  readonly evacuate?: VolumesFeature['evacuate'] | undefined
 }
 
 /** What a drain waits for, or how it ended. */
@@ -34,6 +37,7 @@ export interface DrainProgress {
 export class OwnNode {
   readonly #init: OwnNodeInit
   #drain: Drain | undefined
+  #evacuation: Evacuation | undefined
   #purpose: 'leaving' | 'restart' = 'restart'
   #askedAt = 0
   /** The node may still be cordoned, by this agent or by one before it. */
@@ -44,8 +48,10 @@ export class OwnNode {
   }
 
   /** The drain in progress, for the status. */
-  get drain(): Drain | undefined {
-    return this.#drain?.isOver === false ? this.#drain : undefined
+  get drain(): Pick<Drain, 'message' | 'startedAt'> | undefined {
+    return this.#drain?.isOver === false
+      ? { startedAt: this.#drain.startedAt, message: this.#message() }
+      : undefined
   }
 
   /** Drains the node, then leaves the cluster. The caller repeats the call for as long as the answer is `Draining`. */
@@ -59,7 +65,9 @@ export class OwnNode {
       this.stay()
       return agent.request({ kind: 'leave', cancel: false })
     }
-    return { accepted: true, reason: 'Draining', message: this.#drain?.message ?? '' }
+    // The time that the volumes take does not count against the drain.
+    this.#evacuation ??= new Evacuation(this.#init.evacuate, () => this.#beginDrain('leaving', limitMs))
+    return { accepted: true, reason: 'Draining', message: this.#message() }
   }
 
   /** Drains the node for a reboot. The caller repeats the call until it reboots. */
@@ -75,7 +83,10 @@ export class OwnNode {
 
   /** Cancels the drain so that the node is uncordoned. With `purpose`, only a drain for that purpose is cancelled. */
   stay(purpose: 'leaving' | 'restart' = this.#purpose): void {
-    if (purpose === this.#purpose) this.#drain = undefined
+    if (purpose !== this.#purpose) return
+    this.#evacuation?.cancel()
+    this.#evacuation = undefined
+    this.#drain = undefined
   }
 
   /** Does what is due. Call it every few seconds, and not again before it resolves. */
@@ -83,13 +94,19 @@ export class OwnNode {
     const drain = this.#drain
     if (drain === undefined) return this.#uncordon()
     if (this.#purpose === 'restart' && this.#init.now() - this.#askedAt > restartHoldMs) return this.stay()
+    if (this.#evacuation?.isOver === false) return
     if (!drain.isOver) await drain.step()
     // The drain may have been cancelled in the meantime.
     if (!drain.isOver || this.#drain !== drain || this.#purpose !== 'leaving') return
-    this.#init.logger.info({ reason: 'Drained' }, drain.message)
+    this.#init.logger.info({ reason: 'Drained' }, this.#message())
     const { accepted, message } = await this.#init.agent.request({ kind: 'leave', cancel: false })
     if (!accepted) this.#init.logger.warn({ reason: 'LeaveRefused' }, message)
     this.stay()
+  }
+
+  #message(): string {
+    const { isOver = true, message = '' } = this.#evacuation ?? {}
+    return isOver ? `${message} ${this.#drain?.message ?? ''}`.trim() : message
   }
 
   /** Returns whether there is a node to drain: one whose k3s is ready. */

@@ -2,6 +2,7 @@ import type { VolumeItem } from '../../../api/site-resources.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { draft } from '../../../core/status/condition-log.ts'
 import { counted, listed } from '../../../core/status/phrases.ts'
+import type { Fault } from './work.ts'
 
 /** What only this node can report comes first. */
 const faults = [
@@ -10,6 +11,12 @@ const faults = [
     reason: 'VolumeDataMissing',
     text: "with no data on this node's disk",
     hint: 'Copy the data back to its path, or delete the claim to start empty.',
+  },
+  {
+    state: 'outdated',
+    reason: 'VolumeDataMissing',
+    text: 'whose data has moved since the backup that etcd was restored from',
+    hint: 'Run `muster volume move CLAIM`.',
   },
   {
     state: 'orphaned',
@@ -32,7 +39,8 @@ const faults = [
 ] as const
 
 /** Undefined without local volumes. */
-export function volumesAvailable(items: readonly VolumeItem[]): ConditionDraft | undefined {
+export function volumesAvailable(all: readonly VolumeItem[]): ConditionDraft | undefined {
+  const items = all.filter(({ state }) => state !== 'set-aside')
   if (items.length === 0) return undefined
   const found = faults.flatMap((fault) => {
     const names = items
@@ -50,12 +58,64 @@ export function volumesAvailable(items: readonly VolumeItem[]): ConditionDraft |
       'Available',
       `${counted(items.length, 'local volume')}, none stranded.`,
     )
+  const saved = items.find(
+    ({ state, protection = 'unsupported' }) =>
+      state === first.state && protection !== 'unsupported' && protection !== 'off',
+  )
+  const hint =
+    saved && first.state !== 'outdated'
+      ? `If the data is gone, \`muster volume move ${saved.claim}\` brings it back from its last backup.`
+      : first.hint
   const message = found.map(({ text }) => text).join(' ')
   return draft(
     'VolumesAvailable',
     'false',
     first.reason,
     message,
-    `${first.hint} See \`muster get volumes -o wide\`.`,
+    `${hint} See \`muster get volumes -o wide\`.`,
+  )
+}
+
+/** Undefined without local volumes. */
+export function volumesProtected(
+  all: readonly VolumeItem[],
+  blocker: Fault | undefined,
+): ConditionDraft | undefined {
+  const items = all.filter(({ state }) => state !== 'set-aside' && state !== 'orphaned')
+  if (items.length === 0) return undefined
+  if (blocker)
+    return draft('VolumesProtected', 'unknown', 'Off', `Not backed up: ${blocker.detail}. ${blocker.remedy}`)
+  const having = (...kinds: readonly VolumeItem['protection'][]): readonly VolumeItem[] =>
+    items.filter(({ protection }) => kinds.includes(protection))
+  const namesOf = (some: readonly VolumeItem[]): string =>
+    listed(some.map(({ claim, node }) => `${claim} on ${node}`))
+  const filling = items.filter(({ isFilling }) => isFilling)
+  if (filling.length > 0)
+    return draft(
+      'VolumesProtected',
+      'false',
+      'VolumeDiskFilling',
+      `The disk of ${namesOf(filling)} is more than 85% full.`,
+      'Free some space, or run `muster volume move CLAIM`. `muster volume list` shows the sizes, and data that is set aside.',
+    )
+  const unprotected = having('unprotected').filter(({ state }) => state === 'available')
+  const [first] = unprotected
+  if (first)
+    return draft(
+      'VolumesProtected',
+      'false',
+      'VolumesUnprotected',
+      `${counted(unprotected.length, 'volume')} unprotected: ${namesOf(unprotected)}. ${first.claim}: ${first.problem}.`,
+      first.remedy,
+    )
+  const caveat =
+    having('local').length > 0
+      ? ', but only to the same machine: add a node, or an off-site target in `muster.backup`'
+      : ''
+  return draft(
+    'VolumesProtected',
+    'true',
+    'Protected',
+    `${having('protected', 'local').length} of ${counted(items.length, 'volume')} backed up${caveat}.`,
   )
 }

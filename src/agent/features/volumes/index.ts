@@ -1,115 +1,164 @@
+import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { apiVersion } from '../../../api/resources.ts'
 import type { VolumeItem, VolumeList } from '../../../api/site-resources.ts'
-import type { DiskFindings, Kubernetes, LocalVolume } from '../../../components/kubernetes.ts'
-import { membersById } from '../../../core/model/member.ts'
-import { assignmentOf } from '../../../core/model/plan.ts'
-import type { NodeView } from '../../../core/node.ts'
+import type { VolumeBackup, VolumeEvent } from '../../../api/volume-resources.ts'
+import { accessOf } from '../../../core/model/access.ts'
+import { levelOf } from '../../../core/model/level.ts'
+import { type LocalVolume, storeDirectory } from '../../../core/model/volumes.ts'
+import { MusterError } from '../../../errors/index.ts'
+import { exists } from '../../../system/files.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
-import { type Time, within } from '../../../system/time.ts'
-import type { Controller } from '../../runtime/controller.ts'
-import type { Context, Serving, Uses } from '../../runtime/feature.ts'
-import { volumesAvailable } from './condition.ts'
+import { within } from '../../../system/time.ts'
+import { streamLines } from '../../api/respond.ts'
+import type { Context, Serving } from '../../runtime/feature.ts'
+import { volumesAvailable, volumesProtected } from './condition.ts'
+import { VolumeInventory } from './inventory.ts'
+import type { Protection } from './protection/index.ts'
+import { failure, type Fault, faultOf, type Work } from './work.ts'
 
-/** A command must not wait long for an API that has lost its quorum. */
-const requestMsMax = 2_000
-/** A directory is created before its volume and deleted before it, and a worker's list lags behind. */
-const settleMs = 60_000
+/** Clusters that were bootstrapped at this level back up their volumes by default. */
+const defaultFromLevel = 4
+/** A command must not wait long for an API that has lost its quorum, or for a node that has just died. */
+const listMsMax = 2_000
+const lineBytes = 256 * 1_024
 
-export function volumesFeature(context: Context): Serving<'volumes'> {
+export interface VolumesFeature extends Serving<'volumes'> {
+  readonly items: () => readonly VolumeItem[]
+  /** Moves this node's volumes away, and resolves with a sentence about those that stay. Undefined if it moves none. */
+  readonly evacuate: (work: Work) => Promise<string> | undefined
+  /** Backs up the volumes of a namespace now, and waits. Empty if the site backs up none. Throws ERR_VOLUME. */
+  readonly backUpNamespace: (
+    namespace: string,
+    signal: AbortSignal,
+    report?: Work['report'],
+  ) => Promise<readonly VolumeBackup[]>
+}
+
+/** Knows the local volumes. The code that saves and moves them is loaded once there are any. */
+export function volumesFeature(context: Context): VolumesFeature {
   const { root, config, kubernetes, time, view } = context
   const cache = new JsonCache<readonly LocalVolume[]>(join(root, config.stateDirectory, 'volumes.json'))
   const inventory = new VolumeInventory({ ...context, volumes: kubernetes.volumes, cache })
+  let loading: Promise<Protection> | undefined
+  let loaded: Protection | undefined
+  const load = async (): Promise<Protection> => {
+    const blocker = blockerOf(context)
+    if (blocker) throw failure(blocker.detail, blocker.remedy)
+    loading ??= import('./protection/index.ts').then(({ startProtection }) =>
+      startProtection(context, inventory),
+    )
+    loading.catch(() => (loading = undefined))
+    return (loaded = await loading)
+  }
+  const isUsed = (): boolean => inventory.known?.some(({ shape }) => shape) === true && !blockerOf(context)
+  const items = (current = view()): readonly VolumeItem[] =>
+    loaded?.present(inventory.items(current)) ?? inventory.items(current)
+  const list = async (): Promise<VolumeList> => {
+    const isCurrent = await within(time, listMsMax, inventory.current()).catch(() => undefined)
+    if (isUsed() || loaded)
+      await within(
+        time,
+        2 * listMsMax,
+        load().then((protection) => protection.backups()),
+      ).catch(() => undefined)
+    const source = isCurrent ? 'cluster' : inventory.known === undefined ? 'none' : 'cache'
+    return { apiVersion, kind: 'VolumeList', source, hasBackups: !blockerOf(context), items: items() }
+  }
+  const stream = <Result>(
+    response: ServerResponse,
+    run: (protection: Protection, work: Work, send: (line: VolumeEvent<never>) => boolean) => Promise<Result>,
+  ): Promise<void> =>
+    streamLines<VolumeEvent<Result>>(response, time, async (send, signal) => {
+      let last = ''
+      const report = (message: string): void =>
+        void (message !== last && send({ kind: 'Waiting', message: (last = message) }))
+      send({
+        kind: 'Done',
+        result: await load()
+          .then((protection) => run(protection, { signal, report }, send))
+          .catch(explain),
+      })
+    })
+  context.volumeExchange.serve(async (request, from) => {
+    const response = await load().then(
+      (protection) => protection.respond(request, from),
+      (error: unknown) => ({ fault: faultOf(error) }),
+    )
+    return Buffer.from(JSON.stringify(response))
+  })
+  const reconcile = async (): Promise<void> => {
+    await inventory.reconcile()
+    if (isUsed() || (!blockerOf(context) && (await exists(join(root, storeDirectory))))) await load()
+  }
   return {
-    controllers: [inventory],
-    conditions: (current) => [volumesAvailable(inventory.items(current))],
-    routes: { 'GET /v1/volumes': () => inventory.list(view(), time) },
+    controllers: [
+      {
+        name: 'volumes',
+        everyMs: 20_000,
+        failure: { reason: 'Volumes', what: 'cannot list the volumes' },
+        reconcile,
+      },
+    ],
+    items,
+    conditions: (current) => {
+      const all = items(current)
+      return [volumesProtected(all, blockerOf(context)), volumesAvailable(all)]
+    },
+    readChunk: async (chunk) => loaded?.readChunk(chunk),
+    evacuate: (work) => (isUsed() ? load().then((protection) => protection.evacuate(work)) : undefined),
+    backUpNamespace: async (namespace, signal, report = () => undefined) => {
+      if (!blockerOf(context)) await inventory.current()
+      return isUsed() ? (await load()).backUp({ namespace }, { signal, report }).catch(explain) : []
+    },
+    routes: {
+      'GET /v1/volumes': list,
+      'GET /v1/volumes/backups': async () => ({
+        apiVersion,
+        kind: 'VolumeBackupList',
+        items: await (await load()).backups(),
+      }),
+      'POST /v1/volumes/backups': (body, response) =>
+        stream(response, (protection, work) => protection.backUp(body, work)),
+      'POST /v1/volumes/proposal': (body, response) =>
+        stream(response, (protection, work) => protection.askServer('propose', body, work)),
+      'POST /v1/volumes/command': (body, response) =>
+        stream(response, (protection, work) => protection.askServer('command', body, work)),
+      'GET /v1/volumes/operation': (query, response) =>
+        stream(response, (protection, work) => protection.askServer('follow', query, work)),
+      'GET /v1/volumes/download': ({ id }, response) =>
+        stream(response, async (protection, work, send) => {
+          for await (const [name, content] of protection.download(id, work))
+            for (let at = 0; at < content.length; at += lineBytes)
+              if (!send({ kind: 'Data', name, data: content.toString('base64', at, at + lineBytes) }))
+                await once(response, 'drain', work)
+          return null
+        }),
+    },
   }
 }
 
-interface VolumeInventoryInit extends Uses<'glance' | 'now'> {
-  readonly volumes: Kubernetes['volumes']
-  readonly cache: JsonCache<readonly LocalVolume[]>
-}
-
-/** Knows which node has which volume. The last list stays on disk, because it is needed most when the API is down. */
-export class VolumeInventory implements Controller {
-  readonly name = 'volumes'
-  readonly everyMs = 20_000
-  readonly failure = { reason: 'Volumes', what: 'cannot list the volumes' }
-  readonly #init: VolumeInventoryInit
-  #known: readonly LocalVolume[] | undefined
-  #disk: DiskFindings = { missing: [], orphaned: [] }
-  /** Since when the disk and the list have disagreed, by volume. */
-  #differsSince: ReadonlyMap<string, number> = new Map()
-  #refreshing: Promise<boolean> | undefined
-
-  constructor(init: VolumeInventoryInit) {
-    this.#init = init
-  }
-
-  async reconcile(): Promise<void> {
-    await this.#refresh()
-  }
-
-  /** Asks the API first. */
-  async list(view: NodeView, time: Time): Promise<VolumeList> {
-    const isCurrent = await within(time, requestMsMax, this.#refresh()).catch(() => false)
-    const source = isCurrent ? 'cluster' : this.#known === undefined ? 'none' : 'cache'
-    return { apiVersion, kind: 'VolumeList', source, items: this.items(view) }
-  }
-
-  items(view: NodeView): readonly VolumeItem[] {
-    const { missing, orphaned } = this.#disk
-    return [
-      ...(this.#known ?? []).map((volume): VolumeItem => ({
-        ...volume,
-        state: missing.some(({ name }) => name === volume.name) ? 'missing' : stateOfNode(volume.node, view),
-      })),
-      ...orphaned.map((volume): VolumeItem => ({ ...volume, state: 'orphaned' })),
-    ]
-  }
-
-  /** Returns whether the API has responded. */
-  #refresh(): Promise<boolean> {
-    return (this.#refreshing ??= this.#read().finally(() => (this.#refreshing = undefined)))
-  }
-
-  async #read(): Promise<boolean> {
-    const { volumes, cache, glance } = this.#init
-    const { chain, membership } = glance()
-    const own = chain.newest && assignmentOf(chain.newest.plan.body, membership.self)
-    if (own === undefined) {
-      // Outside the cluster, the list could never be updated.
-      this.#known = undefined
-      this.#noteDisk({ missing: [], orphaned: [] })
-      return false
+/** Why this node neither saves nor moves volumes. */
+function blockerOf({ config, glance, openVolumes }: Context): Fault | undefined {
+  const { headers, newest } = glance().chain
+  if (newest === undefined) return { detail: 'there is no cluster yet', remedy: 'See `muster why`.' }
+  if (!(config.volumes?.isOn ?? levelOf(headers[0]?.header) >= defaultFromLevel))
+    return {
+      detail: 'volume backups are off',
+      remedy: "Set `muster.volumes.backup: true` in the site's configuration.",
     }
-    this.#known ??= await cache.load()
-    const listed = await volumes.list(own.role === 'worker' ? 'agent' : 'server')
-    if (listed === undefined) return false
-    this.#noteDisk(await volumes.inspect(listed, own.name))
-    this.#known = listed
-    await cache.save(listed)
-    if (own.role !== 'worker') await volumes.publish(listed)
-    return true
-  }
-
-  #noteDisk({ missing, orphaned }: DiskFindings): void {
-    const now = this.#init.now()
-    const since = (name: string): number => this.#differsSince.get(name) ?? now
-    const isSettled = ({ name }: LocalVolume): boolean => now - since(name) >= settleMs
-    this.#disk = { missing: missing.filter(isSettled), orphaned: orphaned.filter(isSettled) }
-    this.#differsSince = new Map([...missing, ...orphaned].map(({ name }) => [name, since(name)]))
-  }
+  if (openVolumes === undefined)
+    return { detail: 'restic is not installed', remedy: 'Install it on every node, and restart the agents.' }
+  if (accessOf(newest.plan.body).operators.length === 0)
+    return {
+      detail: 'the cluster has no operator key to encrypt backups to',
+      remedy: 'Save the volumes with another tool.',
+    }
+  return undefined
 }
 
-function stateOfNode(
-  name: string,
-  { chain, membership, door, spec, now, startedAt }: NodeView,
-): VolumeItem['state'] {
-  const owner = chain.newest?.plan.body.assignments.find((one) => one.name === name)
-  if (owner === undefined || door.banned.includes(owner.nodeId)) return 'stranded'
-  const { liveness = 'dead', since = startedAt } = membersById(membership).get(owner.nodeId) ?? {}
-  return liveness === 'dead' && now - since >= spec.timers.deadAfterMs ? 'unreachable' : 'available'
+/** A failure of restic or of a disk is no bug of muster. */
+function explain(error: unknown): never {
+  throw error instanceof MusterError ? error : failure(faultOf(error).detail)
 }

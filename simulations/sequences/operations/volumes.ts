@@ -1,0 +1,224 @@
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
+import { storeDirectory } from '../../../src/core/model/volumes.ts'
+import { demand, minus } from '../beliefs.ts'
+import type { Owner } from '../owner.ts'
+import { fullPaths } from '../sandbox/files.ts'
+import { Process, sleep } from '../sandbox/time.ts'
+import type { Machine } from '../site/machine.ts'
+import { claimsPath } from '../site/shop.ts'
+import { dispensable, nodeThat, otherThan, switchOff, untilMissed } from './arrange.ts'
+
+/** Waits until no move is under way, and the pod runs. Returns its node. The shop itself checks the data. */
+export function shopRuns(owner: Owner): Promise<Machine> {
+  const shop = owner.site.shop!
+  return owner.until(() => {
+    const objects = JSON.stringify(shop.objects)
+    demand(
+      !/phase\\":\\"(?!done)|"Retain"|deletionTimestamp/.test(objects),
+      'finishes',
+      'a move has not ended',
+    )
+    demand(shop.running !== undefined, 'data', 'the pod does not run')
+    return shop.running.on
+  })
+}
+
+/** Takes a backup, after which the owner accepts the loss of later writes. */
+export async function acceptLoss(owner: Owner): Promise<string> {
+  const shop = owner.site.shop!
+  const before = shop.last
+  const output = await owner.must('volume backup', await shopRuns(owner))
+  shop.accepted = [before, Infinity]
+  return /\d\S+Z/.exec(output)![0]
+}
+
+async function elsewhere(owner: Owner): Promise<Machine> {
+  const home = await shopRuns(owner)
+  return nodeThat(owner, (node) => node !== home)
+}
+
+function moving(owner: Owner, to?: Machine): string {
+  return `volume move shop/db ${to ? `--to ${to.name}` : ''} --yes ${owner.signed}`
+}
+
+/** Runs a command with this step's mishaps, and again if it fails. */
+async function insist(owner: Owner, line: string): Promise<void> {
+  const { exit } = await owner.suffer(line, owner.pick(owner.nodes), owner.step)
+  if (exit === 0) return
+  await sleep(30_000)
+  await owner.must(line, owner.pick(owner.nodes))
+}
+
+async function refused(owner: Owner, line: string, reason: RegExp): Promise<void> {
+  const { exit, stderr } = await owner.suffer(line, owner.pick(owner.nodes), {})
+  demand(exit !== 0 && reason.test(stderr), 'exit code', `expected ${reason}: ${stderr}`)
+}
+
+async function setAside(owner: Owner): Promise<readonly string[]> {
+  const { items } = await owner.pick(owner.nodes).get('GET /v1/volumes')
+  return items.flatMap(({ state, claim, node }) => (state === 'set-aside' && claim === 'shop/db' ? node : []))
+}
+
+/** Runs `action` as the owner, at this step of the next move. */
+function atStep(owner: Owner, step: number, action: () => unknown): { hasFired: boolean } {
+  const [trap, process] = [{ hasFired: false }, Process.current]
+  let count = 0
+  owner.site.shop!.onStep = () => {
+    if (++count !== step) return
+    trap.hasFired = true
+    process.after(0, () => void action())
+  }
+  return trap
+}
+
+export const volumes = {
+  'volume backup': (owner: Owner) => insist(owner, 'volume backup shop/db'),
+
+  async 'volume move'(owner: Owner) {
+    const to = await elsewhere(owner)
+    await insist(owner, moving(owner, to))
+    demand((await shopRuns(owner)) === to, 'data', 'the volume has not moved')
+  },
+
+  async 'volume move, from a dead node'(owner: Owner) {
+    const dead = await dispensable(owner)
+    await owner.must(moving(owner, dead), dead)
+    await acceptLoss(owner)
+    const before = (await setAside(owner)).length
+    switchOff(owner, dead)
+    for (const node of owner.nodes) await untilMissed(owner, node, [dead])
+    await owner.until(async () =>
+      demand(
+        JSON.stringify(await owner.nodes[0]!.get('GET /v1/why')).includes('muster volume move shop/'),
+        'way out',
+        '`why` names no move',
+      ),
+    )
+    await refused(owner, moving(owner).replace('--yes', ''), /Make sure that it is off/)
+    await insist(owner, moving(owner, owner.pick(owner.nodes)))
+    await shopRuns(owner)
+    await dead.boot()
+    await owner.until(async () =>
+      demand((await setAside(owner)).length > before, 'data', 'the old copy is not set aside'),
+    )
+    await owner.expect([{}])
+  },
+
+  async 'volume restore'(owner: Owner) {
+    const shop = owner.site.shop!
+    const at = await acceptLoss(owner)
+    const [from, to] = [shop.accepted![0], shop.last]
+    await sleep(2_000)
+    await acceptLoss(owner)
+    shop.accepted = [from, to]
+    await insist(owner, `volume restore shop/db shop/log --at ${at} --yes ${owner.signed}`)
+    const on = await shopRuns(owner)
+    demand(shop.firstFound >= from && shop.firstFound <= to, 'data', 'the volume is not rewound')
+    demand((await setAside(owner)).includes(on.name), 'way back', 'what the restore replaced is gone')
+  },
+
+  async 'volume restore, to a new claim'(owner: Owner) {
+    const shop = owner.site.shop!
+    const [name, before] = [`copy${owner.next()}`, shop.last]
+    await owner.must('volume backup', owner.pick(owner.nodes))
+    await owner.must(`volume restore db --to-claim ${name} ${owner.signed}`, owner.pick(owner.nodes))
+    const { node, path } = shop.volumes.find(({ claim }) => claim === `shop/${name}`)!
+    demand(Number(readFileSync(`${node}${path}/rows`, 'utf8')) >= before, 'data', 'the new claim lacks rows')
+    await refused(owner, `volume restore db --to-claim ${name} ${owner.signed}`, /exists/)
+  },
+
+  async 'volume discard'(owner: Owner) {
+    await insist(owner, `volume discard shop/db --yes ${owner.signed}`)
+    demand((await setAside(owner)).length === 0, 'data', 'something is still set aside')
+  },
+
+  async 'leave, with a volume'(owner: Owner) {
+    const on = await nodeThat(owner, ({ isServer }) => !isServer)
+    await owner.must(moving(owner, on), on)
+    await shopRuns(owner)
+    await owner.run({ line: 'leave', on, change: { members: minus(owner.beliefs.members, on.id) } })
+    switchOff(owner, on)
+  },
+}
+
+export const volumeFaults = {
+  async 'power cut at every step of a move'(owner: Owner) {
+    for (let step = 1, hasFired = true; hasFired; step++) {
+      const to = await elsewhere(owner)
+      const victim = owner.pick([undefined, ...owner.nodes])
+      const trap = atStep(owner, step, () => victim?.boot() ?? owner.site.cutPower())
+      await owner.suffer(moving(owner, to), to, {})
+      hasFired = trap.hasFired
+      await sleep(2_000)
+    }
+    owner.site.shop!.onStep = () => undefined
+  },
+
+  async 'moves are disturbed'(owner: Owner) {
+    const [shop, home, to] = [owner.site.shop!, await shopRuns(owner), await elsewhere(owner)]
+    const untilStep = (step: number): Promise<void> => new Promise((resolve) => atStep(owner, step, resolve))
+    const cancelled = refused(owner, moving(owner, to), /cancelled/)
+    await untilStep(10)
+    await refused(owner, `volume restore shop/log --yes ${owner.signed}`, /is under way/)
+    await owner.must(`${moving(owner, to)} --cancel`, home)
+    await cancelled
+    await shopRuns(owner)
+    const claim = shop.objects[`${claimsPath}/db`]!
+    atStep(owner, 12, () => delete shop.objects[`${claimsPath}/db`])
+    await refused(owner, moving(owner, to), /was deleted meanwhile/)
+    shop.objects[`${claimsPath}/db`] = claim
+    await shopRuns(owner)
+    fullPaths.add(to.path('/var/lib/rancher'))
+    await refused(owner, moving(owner, to), /no room/)
+    const { stderr } = await owner.suffer('volume backup', home, {})
+    demand(/warning: shop\/db: on m\d: no room/.test(stderr), 'backed up', 'a full holder is not reported')
+    fullPaths.clear()
+    demand((await shopRuns(owner)) === home, 'data', 'a move that failed has moved the volume')
+  },
+
+  async 'a repository is damaged'(owner: Owner) {
+    const damage = (place: string): void => {
+      for (const path of globSync(`${place}/*/data/*/*`)) writeFileSync(path, readFileSync(path).fill('x'))
+    }
+    const restore = `volume restore shop/db shop/log --yes ${owner.signed}`
+    await acceptLoss(owner)
+    damage((await shopRuns(owner)).path(storeDirectory))
+    await owner.must(restore, owner.pick(owner.nodes))
+    await shopRuns(owner)
+    owner.site.shop!.accepted = undefined
+    for (const place of ['share/volumes/*', ...owner.nodes.map((node) => node.path(storeDirectory))])
+      damage(place)
+    await refused(owner, restore, /no intact copy/)
+    await acceptLoss(owner)
+    await owner.must(restore, owner.pick(owner.nodes))
+  },
+
+  async 'an hour passes'(owner: Owner) {
+    const hasLogged = (text: string): boolean => owner.site.story.some((line) => line.includes(text))
+    await sleep(4_400_000)
+    demand(hasLogged('the trial restore of shop/db passed'), 'backed up', 'no backup was restored on trial')
+    const { items } = await owner.pick(owner.nodes).get('GET /v1/volumes/backups')
+    demand(
+      items.filter(({ claim, places }) => claim === 'shop/db' && places.includes('directory')).length === 2,
+      'backed up',
+      'there is no backup for each hour',
+    )
+  },
+
+  async 'a node that knows a password is banned'(owner: Owner) {
+    const [home, thief] = [await shopRuns(owner), await nodeThat(owner, ({ isServer }) => !isServer)]
+    const repository = async (): Promise<string | undefined> =>
+      /[0-9a-f]{32}/.exec(await owner.must('volume backup -o wide', home))?.[0]
+    const known = await repository()
+    for (const to of [thief, home]) await owner.must(moving(owner, to), await shopRuns(owner))
+    const change = { banned: [thief.id], members: minus(owner.beliefs.members, thief.id) }
+    await owner.run({ line: `ban ${thief.id} ${owner.signed}`, on: home, change })
+    switchOff(owner, thief)
+    demand((await repository()) !== known, 'backed up', 'a banned node can read a later backup')
+    demand(
+      (await owner.must('volume list shop/db -o wide', otherThan(owner, thief))).includes(known!),
+      'way back',
+      'the earlier backups are gone',
+    )
+  },
+}

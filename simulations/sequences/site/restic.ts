@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict'
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import type { OpenRepository, VolumeTools } from '../../../src/core/model/volumes.ts'
+import { sha256 } from '../../../src/system/sha256.ts'
+import { sleep } from '../sandbox/time.ts'
+import type { Machine } from './machine.ts'
+import type { Shop } from './shop.ts'
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, text)
+}
+
+function add({ path }: OpenRepository, folder: string, text: string): string {
+  write(join(path, folder, sha256(text)), text)
+  return sha256(text)
+}
+
+function open({ path, password }: OpenRepository, snapshot: string): { name: string; rows: string } {
+  const read = (name: string, hash = basename(name)): string => {
+    const text = readFileSync(join(path, name), 'utf8')
+    assert.equal(sha256(text), hash, `restic cannot decrypt ${name}`)
+    return text
+  }
+  read('config', sha256(sha256(password)))
+  const [name = '', pack] = read(`snapshots/${snapshot}`).split(' ')
+  return { name, rows: read(`data/00/${pack}`) }
+}
+
+/** A slow restic for volumes of one file, with the real one's layout. */
+export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
+  const nothing = async (): Promise<void> => undefined
+  const step = (): Promise<void> => {
+    shop.onStep()
+    return sleep(500)
+  }
+  return {
+    create: async ({ path, password }) => write(join(path, 'config'), sha256(password)),
+    async snapshot(jobs, { pause }) {
+      const taken = []
+      if (pause) shop.isFrozen = true
+      for (const { repository, directory } of jobs) {
+        const pack = add(repository, 'data/00', readFileSync(join(directory, 'rows'), 'utf8'))
+        await step()
+        taken.push({
+          id: add(repository, 'snapshots', `${basename(directory)} ${pack} ${Date.now()}`),
+          bytes: 1,
+        })
+      }
+      if (pause) shop.isFrozen = false
+      return taken
+    },
+    async restore(repository, { snapshot, target }) {
+      const { name, rows } = open(repository, snapshot)
+      write(join(target, name, 'rows'), 'partial')
+      await step()
+      write(join(target, name, 'rows'), rows)
+    },
+    check: async (repository) =>
+      readdirSync(join(repository.path, 'snapshots')).forEach((id) => open(repository, id)),
+    users: async () =>
+      shop.running?.on === machine
+        ? [{ uid: 'till', cgroup: '', containers: [], volumes: shop.running.volumes.map(({ name }) => name) }]
+        : [],
+    remove: async (path) => rmSync(path, { recursive: true, force: true }),
+    sizeOf: async () => 1,
+    prune: nothing,
+    idle: nothing,
+    exec: nothing,
+    thaw: nothing,
+  }
+}

@@ -1,0 +1,179 @@
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
+import type { KubeAnswer, KubeRequest } from '../../../src/adapters/k3s/kube-api.ts'
+import { localVolumeOf, type PersistentVolume } from '../../../src/adapters/k3s/volumes.ts'
+import { isObject } from '../../../src/core/model/json.ts'
+import { defaultStorage, type LocalVolume } from '../../../src/core/model/volumes.ts'
+import { demand } from '../beliefs.ts'
+import { sleep } from '../sandbox/time.ts'
+import type { Machine } from './machine.ts'
+import type { Site } from './site.ts'
+
+const volumesPath = '/api/v1/persistentvolumes'
+export const claimsPath = '/api/v1/namespaces/shop/persistentvolumeclaims'
+const podPath = '/api/v1/namespaces/shop/pods/till'
+const claims = ['db', 'log']
+
+/**
+ * A pod that writes a rising number to two volumes, and the Kubernetes objects around it. Whenever it starts, it demands
+ * the last number in both. All servers share the objects, so a split site is not modelled.
+ */
+export class Shop {
+  /** By path. */
+  objects: Record<string, PersistentVolume> = {}
+  last = 0
+  /** The number with which the pod has last started. */
+  firstFound = 0
+  /** While the owner accepts a loss: the numbers with which the pod may start instead. */
+  accepted: readonly [from: number, to: number] | undefined
+  running: { readonly on: Machine; readonly volumes: readonly LocalVolume[] } | undefined
+  isFrozen = false
+  /** Called before and after each step of a backup or a move. */
+  onStep: () => void = () => undefined
+  readonly #site: Site
+  #serial = 0
+
+  constructor(site: Site) {
+    this.#site = site
+  }
+
+  get volumes(): readonly LocalVolume[] {
+    return this.#list(volumesPath).flatMap((one) => localVolumeOf(one) ?? [])
+  }
+
+  async run(on: Machine): Promise<never> {
+    for (const [index, name] of claims.entries()) {
+      const volumeName = `pvc-${String(index).repeat(36)}`
+      const path = `${defaultStorage}/${volumeName}_shop_${name}`
+      const nodeSelectorTerms = [
+        { matchFields: [{ key: 'metadata.name', operator: 'In', values: [on.name] }] },
+      ]
+      const spec = {
+        claimRef: { namespace: 'shop', name },
+        local: { path },
+        persistentVolumeReclaimPolicy: 'Delete',
+        nodeAffinity: { required: { nodeSelectorTerms } },
+      }
+      this.#put(`${volumesPath}/${volumeName}`, { spec })
+      this.#put(`${claimsPath}/${name}`, { spec: { volumeName } })
+      mkdirSync(on.path(path), { recursive: true })
+      writeFileSync(on.path(`${path}/rows`), '0')
+    }
+    for (;;) await sleep(400).then(() => this.#tick())
+  }
+
+  async ask({ path: url, method = 'GET', body = {} }: KubeRequest): Promise<KubeAnswer | undefined> {
+    await sleep(5)
+    if (this.#site.clusterCount === 0) return undefined
+    const [path = '', query] = url.split('?')
+    if (query === 'dryRun=All') return { status: 201, body }
+    if (method !== 'GET') {
+      const status = this.#write(method, path, body)
+      if (!JSON.stringify([path, body]).includes('muster-volumes')) this.onStep()
+      await sleep(5)
+      return { status, body }
+    }
+    if (/\/(nodes|pods|persistentvolume(claim)?s)$/.test(path))
+      return { status: 200, body: { items: this.#list(path) } }
+    return { status: this.objects[path] ? 200 : 404, body: this.objects[path] }
+  }
+
+  #write(
+    method: string,
+    path: string,
+    body: Partial<PersistentVolume> & { gracePeriodSeconds?: number },
+  ): number {
+    const own = method === 'POST' ? `${path}/${body.metadata?.name}` : path
+    const before = this.objects[own]
+    if (method === 'POST') return before ? 409 : this.#put(own, body)
+    if (before === undefined) return 404
+    const { resourceVersion = before.metadata.resourceVersion } = body.metadata ?? {}
+    if (resourceVersion !== before.metadata.resourceVersion) return 409
+    if (method === 'DELETE')
+      demand(
+        before.spec.persistentVolumeReclaimPolicy !== 'Delete',
+        'data',
+        'the provisioner deletes a volume',
+      )
+    this.#put(own, method === 'PATCH' ? body : { metadata: { deletionTimestamp: String(Date.now()) } })
+    if (body.gracePeriodSeconds === 0 || 'finalizers' in (body.metadata ?? {})) delete this.objects[own]
+    return 200
+  }
+
+  #put(path: string, change: object): number {
+    const resourceVersion = String(++this.#serial)
+    const before = this.objects[path] ?? {
+      metadata: { name: basename(path), namespace: 'shop', uid: resourceVersion },
+    }
+    this.objects[path] = merged(merged(before, change), { metadata: { resourceVersion } }) as PersistentVolume
+    return 201
+  }
+
+  #list(path: string): readonly PersistentVolume[] {
+    const status = { conditions: [{ type: 'Ready', status: 'True' }] }
+    if (path.endsWith('nodes'))
+      return this.#site.running.map(({ name }) => ({ metadata: { name }, spec: {}, status }))
+    return Object.entries(this.objects).flatMap(([key, one]) =>
+      basename(dirname(key)) === basename(path) ? one : [],
+    )
+  }
+
+  #tick(): void {
+    if (this.running && !this.isFrozen) {
+      const { on, volumes } = this.running
+      this.last = ++this.#serial
+      for (const { path } of volumes) writeFileSync(on.path(`${path}/rows`), String(this.last))
+    }
+    const pod = this.objects[podPath]
+    const { nodeName } = (pod?.spec ?? {}) as { nodeName?: string }
+    const volumes = this.volumes.filter(({ claim }) => claims.includes(basename(claim)))
+    const on = this.#site.running.find(
+      ({ name }) => volumes.filter(({ node }) => node === name).length === claims.length,
+    )
+    if (pod === undefined) {
+      this.running = undefined
+      const spec = {
+        nodeName: on?.name,
+        volumes: claims.map((claimName) => ({ persistentVolumeClaim: { claimName } })),
+      }
+      if (on) this.#put(podPath, { metadata: { ownerReferences: [{ controller: true }] }, spec })
+    } else if (pod.metadata.deletionTimestamp !== undefined) {
+      if (
+        Date.now() - Number(pod.metadata.deletionTimestamp) > 2_000 &&
+        this.#site.running.some(({ name }) => name === nodeName)
+      )
+        delete this.objects[podPath]
+    } else if (
+      !this.running &&
+      on &&
+      on.name === nodeName &&
+      volumes.every(({ path }) => existsSync(on.path(path)))
+    )
+      this.#start(on, volumes)
+  }
+
+  #start(on: Machine, volumes: readonly LocalVolume[]): void {
+    const [found = -1, other] = volumes.map(({ path }) =>
+      Number(readFileSync(on.path(`${path}/rows`), 'utf8')),
+    )
+    const [from, to] = this.accepted ?? [this.last, this.last]
+    demand(found === other, 'data', `the volumes of one pod have ${found} and ${other}`)
+    demand(
+      found === this.last || (found >= from && found <= to),
+      'data',
+      `the pod starts with ${found}, not ${from} to ${to}`,
+    )
+    this.#site.log(on, `the pod starts with ${found}`)
+    this.firstFound = this.last = found
+    this.running = { on, volumes }
+    this.isFrozen = false
+  }
+}
+
+function merged(before: unknown, change: unknown): unknown {
+  if (!isObject(before) || !isObject(change)) return change
+  return {
+    ...before,
+    ...Object.fromEntries(Object.entries(change).map(([key, value]) => [key, merged(before[key], value)])),
+  }
+}

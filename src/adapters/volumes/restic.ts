@@ -1,0 +1,259 @@
+import { randomUUID } from 'node:crypto'
+import { lstat, mkdir, mkdtempDisposable, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { parseJson } from '../../core/model/json.ts'
+import type { OpenRepository, VolumeTools } from '../../core/model/volumes.ts'
+import type { RunProgram } from '../../core/ports.ts'
+import { embeddedText } from '../../system/embedded-text.ts'
+import { namesIn, unlessMissing } from '../../system/files.ts'
+import { writeFastKey } from './restic-key.ts'
+
+const script = embeddedText(new URL('snapshot.sh', import.meta.url))
+
+/** The first backup of a large volume takes hours. */
+const timeoutMs = 24 * 3_600_000
+const outputBytesMax = 4 * 1_024 * 1_024
+
+/** Minor versions: Debian 12 has the oldest that works. */
+const since = { supported: 14, sparse: 15, overwrite: 17 }
+const exitCodes = { incomplete: 3, killed: 137 }
+
+type Result = Awaited<ReturnType<RunProgram>>
+
+export interface ResticInit {
+  readonly run: RunProgram
+  /** A directory in memory, for passwords. */
+  readonly scratch: string
+  /** restic then gets a unit of its own: the agent's may not create setgid directories, and outranks all pods. */
+  readonly hasSystemd: boolean
+}
+
+/** Runs restic. Each run holds a `flock` on its repository, which, unlike restic's own lock, ends with the process. */
+export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
+  readonly #init: ResticInit
+  #minor: number | undefined
+
+  constructor(init: ResticInit) {
+    this.#init = init
+  }
+
+  async create(repository: OpenRepository, signal: AbortSignal): Promise<void> {
+    if (!(await this.#has('supported'))) throw new Error(`restic is older than 0.${since.supported}`)
+    await mkdir(repository.path, { recursive: true, mode: 0o700 })
+    await this.#restic(repository, ['init'], signal)
+    await writeFastKey(repository, await this.#restic(repository, ['--no-lock', 'cat', 'masterkey'], signal))
+  }
+
+  async snapshot(
+    ...[jobs, { pause, isDraft, signal }]: Parameters<VolumeTools['snapshot']>
+  ): ReturnType<VolumeTools['snapshot']> {
+    await using work = await this.#workDirectory()
+    const [program, groups] = [join(work.path, 'snapshot.sh'), join(work.path, 'cgroups')]
+    const { users = [], seconds = 0 } = pause ?? {}
+    await writeFile(program, script)
+    await writeFile(groups, users.map(({ cgroup }) => `${cgroup}\n`).join(''))
+    const command = ['sh', program, 'bounded', groups, String(seconds)]
+    for (const { repository, directory, parent } of jobs)
+      command.push(
+        repository.path,
+        await prepare(repository, work.path),
+        directory,
+        parent ? `--parent=${parent}` : '--force',
+      )
+    const limits = [
+      `RuntimeMaxSec=${seconds + 1}`,
+      'TimeoutStopSec=2',
+      `ExecStopPost=/bin/sh ${program} thaw ${groups}`,
+    ]
+    await using ending = new AsyncDisposableStack()
+    if (pause) ending.defer(() => this.#thaw(work.path))
+    const result = await this.#runApart(command, signal, pause && ['CPUWeight=1000', ...limits])
+    if (pause && result.exitCode === exitCodes.killed) return 'too-slow'
+    if (!(isDraft && result.exitCode === exitCodes.incomplete)) outputOf('restic backup', result)
+    const summaries = linesOf<{ snapshot_id: string; total_bytes_processed: number }>(
+      result.stdout,
+      'summary',
+    )
+    return Promise.all(
+      jobs.map(async ({ repository }, index) => {
+        const { snapshot_id: start = '-', total_bytes_processed: bytes = 0 } = summaries[index] ?? {}
+        const id = (await namesIn(join(repository.path, 'snapshots'))).find((name) => name.startsWith(start))
+        if (id === undefined) throw new Error('restic has saved no snapshot')
+        return { id, bytes }
+      }),
+    )
+  }
+
+  async restore(
+    ...[repository, { snapshot, target, base }, signal]: Parameters<VolumeTools['restore']>
+  ): Promise<void> {
+    await this.idle(repository.path, signal)
+    const isUpdate =
+      base !== undefined && (await this.#removeChanged(repository, [base, snapshot], target, signal))
+    if (!isUpdate) await this.remove(target)
+    const flags = [
+      ...((await this.#has('sparse')) ? ['--sparse'] : []),
+      ...(isUpdate ? ['--overwrite=if-changed', '--delete'] : []),
+    ]
+    await this.#restic(
+      repository,
+      ['--no-lock', '--quiet', 'restore', snapshot, '--target', target, ...flags],
+      signal,
+    )
+    await this.#must(['sync', '--file-system', target])
+  }
+
+  async check(repository: OpenRepository, signal: AbortSignal): Promise<void> {
+    await this.#restic(repository, ['--no-lock', '--quiet', 'check', '--read-data'], signal)
+  }
+
+  async prune(repository: OpenRepository, spareBytes: number, signal: AbortSignal): Promise<void> {
+    // Whatever is repacked must be copied to the holders again.
+    const limits = ['--max-unused=25%', `--max-repack-size=${Math.max(0, Math.floor(spareBytes))}`]
+    await this.#restic(repository, ['--quiet', 'prune', ...limits], signal)
+  }
+
+  async idle(path: string, signal: AbortSignal): Promise<void> {
+    outputOf('flock', await this.#init.run(['flock', `${path}/.`, 'true'], { timeoutMs, signal }))
+  }
+
+  async thaw(): Promise<void> {
+    const { scratch, run, hasSystemd } = this.#init
+    if (hasSystemd) await run(['systemctl', 'stop', 'muster-volume-*.service'])
+    for (const name of await namesIn(scratch)) {
+      await this.#thaw(join(scratch, name))
+      await rm(join(scratch, name), { recursive: true, force: true })
+    }
+  }
+
+  async sizeOf(path: string): Promise<number> {
+    // It fails if a file vanishes, but still prints the sum.
+    return Number.parseInt((await this.#init.run(['nice', 'du', '-sxB1', path], { timeoutMs })).stdout) || 0
+  }
+
+  async remove(path: string): Promise<void> {
+    await this.#must(['rm', '-rf', '--one-file-system', '--', path])
+  }
+
+  /** restic would skip a changed file that has its old size and time. Returns whether all of those are gone. */
+  async #removeChanged(
+    repository: OpenRepository,
+    snapshots: readonly string[],
+    target: string,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    if (!(await this.#has('overwrite'))) return false
+    const output = await this.#restic(
+      repository,
+      ['--no-lock', '--json', 'diff', ...snapshots],
+      signal,
+    ).catch(() => '')
+    signal.throwIfAborted()
+    if (linesOf(output, 'statistics').length === 0) return false
+    for (const { path, modifier } of linesOf<{ path: string; modifier: string }>(output, 'change')) {
+      if (!/[MT]/.test(modifier)) continue
+      // JSON cannot spell a name that is not UTF-8.
+      if (path.includes('\uFFFD') || !(await removeBelow(target, path))) return false
+    }
+    return true
+  }
+
+  async #restic(repository: OpenRepository, words: readonly string[], signal: AbortSignal): Promise<string> {
+    await using work = await this.#workDirectory()
+    const flags = [
+      '--repo',
+      repository.path,
+      '--password-file',
+      await prepare(repository, work.path),
+      '--no-cache',
+    ]
+    const result = await this.#runApart(
+      ['flock', `${repository.path}/.`, 'restic', ...flags, ...words],
+      signal,
+    )
+    return outputOf(`restic ${words.find((word) => !word.startsWith('-'))}`, result)
+  }
+
+  async #runApart(
+    command: readonly string[],
+    signal: AbortSignal,
+    properties: readonly string[] = [],
+  ): Promise<Result> {
+    const { run, hasSystemd } = this.#init
+    const options = { timeoutMs, outputBytesMax, signal }
+    if (!hasSystemd) return run(command, options)
+    const unit = `muster-volume-${randomUUID()}.service`
+    const settings = ['UMask=0077', 'OOMScoreAdjust=1000', ...properties]
+    const start = [
+      'systemd-run',
+      `--unit=${unit}`,
+      '--quiet',
+      '--wait',
+      '--pipe',
+      '--collect',
+      `--setenv=PATH=${process.env['PATH']}`,
+    ]
+    try {
+      return await run([...start, ...settings.map((one) => `--property=${one}`), '--', ...command], options)
+    } catch (error) {
+      await run(['systemctl', 'stop', unit])
+      throw error
+    }
+  }
+
+  async #thaw(work: string): Promise<void> {
+    await this.#init.run(['sh', join(work, 'snapshot.sh'), 'thaw', join(work, 'cgroups')])
+  }
+
+  async #workDirectory(): ReturnType<typeof mkdtempDisposable> {
+    await mkdir(this.#init.scratch, { recursive: true, mode: 0o700 })
+    return mkdtempDisposable(join(this.#init.scratch, 'run-'))
+  }
+
+  async #has(feature: keyof typeof since): Promise<boolean> {
+    this.#minor ??= Number(/^restic 0\.(\d+)/.exec(await this.#must(['restic', 'version']))?.[1] ?? Infinity)
+    return this.#minor >= since[feature]
+  }
+
+  async #must(command: readonly string[]): Promise<string> {
+    return outputOf(command[0]!, await this.#init.run(command, { timeoutMs }))
+  }
+}
+
+/** Removes the locks of killed runs, and returns a file with the password. */
+async function prepare({ path, password }: OpenRepository, work: string): Promise<string> {
+  for (const name of await namesIn(join(path, 'locks'))) await rm(join(path, 'locks', name), { force: true })
+  const file = join(work, randomUUID())
+  await writeFile(file, password, { mode: 0o600 })
+  return file
+}
+
+/** Follows no link. Returns whether the path was there. */
+async function removeBelow(top: string, path: string): Promise<boolean> {
+  let place = top
+  for (const name of path.split('/').filter(Boolean)) {
+    if (name === '..' || (await unlessMissing(lstat(place)))?.isDirectory() !== true) return false
+    place = join(place, name)
+  }
+  return rm(place, { recursive: true }).then(
+    () => true,
+    () => false,
+  )
+}
+
+function linesOf<Line>(output: string, type: string): readonly Line[] {
+  return output.split('\n').flatMap((text) => {
+    const line = parseJson(text) as { readonly message_type?: string } | undefined
+    return line?.message_type === type ? [line as Line] : []
+  })
+}
+
+function outputOf(what: string, { exitCode, stdout, stderr }: Result): string {
+  if (exitCode === 0) return stdout
+  const [line = ''] = stderr.trim().split('\n')
+  const { message = line, error } = (parseJson(line) ?? {}) as {
+    message?: string
+    error?: { message?: string }
+  }
+  throw new Error(`${what} failed: ${(error?.message ?? message).slice(0, 300) || `exit code ${exitCode}`}`)
+}

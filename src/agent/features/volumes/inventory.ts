@@ -1,0 +1,100 @@
+import type { VolumeItem } from '../../../api/site-resources.ts'
+import type { DiskFindings, Kubernetes } from '../../../components/kubernetes.ts'
+import { membersById } from '../../../core/model/member.ts'
+import { assignmentOf } from '../../../core/model/plan.ts'
+import { type LocalVolume, nowhere } from '../../../core/model/volumes.ts'
+import type { NodeView } from '../../../core/node.ts'
+import type { JsonCache } from '../../../system/json-cache.ts'
+import type { Uses } from '../../runtime/feature.ts'
+
+/** A directory is created before its volume and deleted before it, and a worker's list lags behind. */
+const settleMs = 60_000
+
+interface VolumeInventoryInit extends Uses<'glance' | 'now'> {
+  readonly volumes: Kubernetes['volumes']
+  readonly cache: JsonCache<readonly LocalVolume[]>
+}
+
+/** Knows which node has which volume. The last list stays on disk, because it is needed most when the API is down. */
+export class VolumeInventory {
+  readonly #init: VolumeInventoryInit
+  #known: readonly LocalVolume[] | undefined
+  #disk: DiskFindings = { missing: [], orphaned: [] }
+  /** Since when the disk and the list have disagreed, by volume. */
+  #differsSince: ReadonlyMap<string, number> = new Map()
+  #refreshing: Promise<boolean> | undefined
+
+  constructor(init: VolumeInventoryInit) {
+    this.#init = init
+  }
+
+  async reconcile(): Promise<void> {
+    await this.#refresh()
+  }
+
+  get known(): readonly LocalVolume[] | undefined {
+    return this.#known
+  }
+
+  /** Asks the API. Undefined if it does not respond. */
+  async current(): Promise<readonly LocalVolume[] | undefined> {
+    // A request that is under way may have missed a change.
+    await this.#refreshing
+    return (await this.#refresh()) ? this.#known : undefined
+  }
+
+  items(view: NodeView): readonly VolumeItem[] {
+    const { missing, orphaned } = this.#disk
+    return [
+      ...(this.#known ?? []).map(({ shape: _shape, annotations: _annotations, ...volume }): VolumeItem => ({
+        ...volume,
+        state: missing.some(({ name }) => name === volume.name) ? 'missing' : stateOfNode(volume.node, view),
+      })),
+      ...orphaned.map((volume): VolumeItem => ({ ...volume, state: 'orphaned' })),
+    ]
+  }
+
+  /** Returns whether the API has responded. */
+  #refresh(): Promise<boolean> {
+    return (this.#refreshing ??= this.#read().finally(() => (this.#refreshing = undefined)))
+  }
+
+  async #read(): Promise<boolean> {
+    const { volumes, cache, glance } = this.#init
+    const { chain, membership } = glance()
+    const own = chain.newest && assignmentOf(chain.newest.plan.body, membership.self)
+    if (own === undefined) {
+      // Outside the cluster, the list could never be updated.
+      this.#known = undefined
+      this.#noteDisk({ missing: [], orphaned: [] })
+      return false
+    }
+    this.#known ??= await cache.load()
+    const listed = await volumes.list(own.role === 'worker' ? 'agent' : 'server')
+    if (listed === undefined) return false
+    this.#noteDisk(await volumes.inspect(listed, own.name))
+    this.#known = listed
+    await cache.save(listed)
+    if (own.role !== 'worker') await volumes.publish(listed)
+    return true
+  }
+
+  #noteDisk({ missing, orphaned }: DiskFindings): void {
+    const now = this.#init.now()
+    const since = (name: string): number => this.#differsSince.get(name) ?? now
+    const isSettled = ({ name }: LocalVolume): boolean => now - since(name) >= settleMs
+    this.#disk = { missing: missing.filter(isSettled), orphaned: orphaned.filter(isSettled) }
+    this.#differsSince = new Map([...missing, ...orphaned].map(({ name }) => [name, since(name)]))
+  }
+}
+
+function stateOfNode(
+  name: string,
+  { chain, membership, door, spec, now, startedAt }: NodeView,
+): VolumeItem['state'] {
+  if (name === nowhere) return 'moving'
+  const owner = chain.newest?.plan.body.assignments.find((one) => one.name === name)
+  if (owner === undefined || door.banned.includes(owner.nodeId)) return 'stranded'
+  const { liveness = 'dead', since = startedAt } = membersById(membership).get(owner.nodeId) ?? {}
+  return liveness === 'dead' && now - since >= spec.timers.deadAfterMs ? 'unreachable' : 'available'
+}

@@ -1,0 +1,107 @@
+import { z } from 'zod'
+import type { Crypto } from '../../../../core/model/crypto.ts'
+import type { NodeId } from '../../../../core/model/ids.ts'
+import { parseJson } from '../../../../core/model/json.ts'
+import { directoryOf, directoryPattern, type VolumeShape } from '../../../../core/model/volumes.ts'
+import { sha256 } from '../../../../system/sha256.ts'
+
+export interface Snapshot {
+  readonly id: string
+  readonly takenAt: number
+  /** The seconds that its node had run. */
+  readonly clock: number
+  readonly bytes: number
+  readonly directory: string
+  /** `transit` only takes data to another node, and is no backup. */
+  readonly kind: 'scheduled' | 'requested' | 'transit'
+}
+
+/** What never changes in a restic repository. It has one volume and one writer, so no node can alter another's backups. */
+export interface Origin {
+  readonly owner: NodeId
+  readonly volume: string
+  readonly claim: string
+  /** Its password as an age file in hex, for the owner and these operator keys. */
+  readonly sealed: string
+  readonly operators: readonly string[]
+  /** The SHA-256 of restic's `config`. */
+  readonly config: string
+}
+
+export interface CatalogContent extends Origin {
+  readonly serial: number
+  readonly node: string
+  readonly shape: VolumeShape
+  /** The oldest first. */
+  readonly snapshots: readonly Snapshot[]
+  /** The file that names all others. */
+  readonly list: RepositoryFile
+}
+
+export type RepositoryFile = readonly [name: string, bytes: number]
+
+/** A state of a repository, signed by its owner. With it, a holder verifies every file without the password. */
+export interface Catalog extends CatalogContent {
+  readonly id: string
+  /** As it is stored and sent. */
+  readonly signed: string
+}
+
+export const catalogBytesMax: number = 96 * 1_024
+/** Enough for a repository of some terabytes. */
+const listBytesMax = 32 * 1_024 * 1_024
+
+const label = 'muster/volume-catalog/1'
+const hash = z.string().regex(/^[0-9a-f]{64}$/)
+const name = z.string().regex(/^[\w./-]{0,320}$/)
+const count = z.int().min(0)
+
+const envelope = z.object({ text: z.string(), signature: z.string().regex(/^[0-9a-f]{128}$/) })
+const content = z.object({
+  owner: name,
+  volume: name,
+  claim: name,
+  sealed: z.string().regex(/^[0-9a-f]+$/),
+  operators: z.array(hash),
+  config: hash,
+  serial: count,
+  node: name,
+  shape: z.object({ storageClass: name, capacity: name }),
+  snapshots: z.array(
+    z.object({
+      id: hash,
+      takenAt: count.max(2 ** 40),
+      clock: count,
+      bytes: count,
+      directory: z.string().regex(directoryPattern),
+      kind: z.enum(['scheduled', 'requested', 'transit']),
+    }),
+  ),
+  list: z.tuple([z.string().regex(/^lists\/[0-9a-f]{64}$/), count.max(listBytesMax)]),
+})
+
+export function repositoryId({ owner, volume, claim, sealed, config }: Origin): string {
+  return sha256(JSON.stringify([owner, volume, claim, sealed, config])).slice(0, 32)
+}
+
+export function signCatalog(draft: CatalogContent, crypto: Crypto): Catalog {
+  const text = JSON.stringify(content.parse(draft))
+  const signature = Buffer.from(crypto.sign(label, { text })).toString('hex')
+  return { ...draft, id: repositoryId(draft), signed: JSON.stringify({ text, signature }) }
+}
+
+/** Undefined unless it is well-formed, and signed by the owner that it names. */
+export function readCatalog(signed: string, crypto: Crypto): Catalog | undefined {
+  const { text = '', signature = '' } = envelope.safeParse(parseJson(signed)).data ?? {}
+  const found = content.safeParse(parseJson(text)).data
+  const isValid =
+    found !== undefined &&
+    signed.length <= catalogBytesMax &&
+    found.snapshots.every(({ directory }) => directoryOf(directory).volume === found.volume) &&
+    crypto.verify(found.owner, label, { text }, Buffer.from(signature, 'hex'))
+  return isValid ? { ...found, id: repositoryId(found), signed } : undefined
+}
+
+export function backupsIn({ snapshots }: Pick<Catalog, 'snapshots'>): readonly Snapshot[] {
+  return snapshots.filter(({ kind }) => kind !== 'transit')
+}

@@ -1,0 +1,202 @@
+import { join } from 'node:path'
+import type { Hash, NodeId } from '../../../../core/model/ids.ts'
+import type { S3Credentials } from '../../../../core/model/volumes.ts'
+import { indexFile, ServedFiles } from '../../../../system/served-files.ts'
+import { sha256 } from '../../../../system/sha256.ts'
+import { ChunkFetcher } from '../../../chunk-fetcher.ts'
+import { backupsIn, type Catalog } from './catalog.ts'
+import { findOffsite, upload } from './offsite.ts'
+import type { Parts } from './parts.ts'
+import type { Peer } from './peers.ts'
+import { type FileSource, lacksFile, type Repository } from './repository.ts'
+import type { Survey } from './survey.ts'
+import { failure, type Fault, faultOf, Locks, type Work } from '../work.ts'
+
+const holdersWanted = 2
+/** An overloaded node may miss a request. */
+const patienceMs = 30_000
+/** Files are offered as peers ask for them, so that the agent's memory does not grow with the backups. */
+const offersMax = 128
+
+/** Brings repositories to other nodes and off-site, and fetches them from there. */
+export class Copies {
+  readonly #parts: Parts
+  readonly #served = new ServedFiles()
+  readonly #offered = new Set<string>()
+  readonly #uploads = new Locks()
+  /** The catalog that each off-site target has, by repository. */
+  readonly #uploaded = new WeakMap<Repository, Readonly<Record<string, Catalog>>>()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  readChunk(chunk: Hash): Promise<Uint8Array | undefined> {
+    return this.#served.readChunk(chunk)
+  }
+
+  async offer(id: string, name: string): Promise<Hash> {
+    const path = join(this.#parts.store.path, id, name)
+    const index = await indexFile(path)
+    this.#offered.delete(path)
+    for (const old of [...this.#offered.add(path)].slice(0, -offersMax)) {
+      this.#offered.delete(old)
+      this.#served.remove(old)
+    }
+    return this.#served.add(path, index)
+  }
+
+  /** The files of a repository on a node. */
+  sourceAt(node: NodeId, id: string, work: Work): FileSource {
+    const { peers, self } = this.#parts
+    const origin = node === self ? (chunk: Hash) => this.readChunk(chunk) : undefined
+    const fetcher = new ChunkFetcher({ ...this.#parts, sources: () => [node], origin }, 'stored')
+    return async function* (name) {
+      yield* fetcher.file(
+        await peers.ask(node, 'offer', { id, name }, work, patienceMs),
+        work.signal,
+        (detail) => new Error(detail),
+      )
+    }
+  }
+
+  /** Makes this node's copy complete, from wherever the files are. The caller holds the volume's lock. */
+  async complete(
+    wanted: Catalog,
+    work: Work,
+    {
+      need,
+      isThorough = false,
+      credentials,
+    }: { need: 'routine' | 'urgent'; isThorough?: boolean; credentials?: S3Credentials | undefined },
+  ): Promise<Repository> {
+    const parts = this.#parts
+    const { store, peers, self } = parts
+    const repository = store.ensure(wanted.id)
+    if (repository.notes.isPruning) return repository
+    const catalog =
+      repository.catalog && repository.catalog.serial >= wanted.serial ? repository.catalog : wanted
+    let outside: ReturnType<typeof findOffsite> | undefined
+    const offsite = (kind: string): FileSource =>
+      async function* (name) {
+        const { copies, fault } = await (outside ??= findOffsite(
+          parts,
+          catalog.claim,
+          credentials,
+          work.signal,
+        ))
+        const same = copies.filter((one) => one.place === kind && one.catalog.id === catalog.id)
+        const copy = same.findLast((one) => one.catalog.serial === catalog.serial) ?? same.at(-1)
+        if (copy === undefined) throw new Error(fault || 'it is not off-site either')
+        yield* copy.source(name)
+      }
+    const sources = [
+      ...peers.all
+        .filter(({ id, isConnected }) => isConnected && id !== self)
+        .toSorted((a, b) => Number(b.id === catalog.owner) - Number(a.id === catalog.owner))
+        .map(({ id }) => this.sourceAt(id, catalog.id, work)),
+      ...parts.targets().map(({ kind }) => offsite(kind)),
+    ]
+    await repository
+      .fill(catalog, sources, {
+        isThorough: isThorough || repository.notes.isDamaged === true || repository.notes.isSuspect === true,
+        reserve: (bytes) => store.reserve(bytes, need),
+        signal: work.signal,
+      })
+      .catch(async (error: unknown) => {
+        // No backup may build on it.
+        if (catalog.owner === self && faultOf(error).detail.includes(lacksFile))
+          await repository.note({ isSuspect: true })
+        throw error
+      })
+    return repository
+  }
+
+  /** On a holder, at the owner's request. */
+  async hold(catalog: Catalog, work: Work): Promise<void> {
+    const { locks, store, inventory, peers } = this.#parts
+    const isOwner = (): boolean =>
+      catalog.node === peers.nameOf(catalog.owner) &&
+      inventory.known?.some(({ name, node }) => name === catalog.volume && node === catalog.node) === true
+    if (store.find(catalog.id) === undefined && !isOwner()) {
+      await inventory.current()
+      if (!isOwner()) throw failure(`${catalog.claim} is not known to be on ${catalog.node}`)
+    }
+    await locks.hold([catalog.volume], work.signal, async () => {
+      // Before, too: that may make the room.
+      await store
+        .find(catalog.id)
+        ?.retire(store.clock)
+        .catch(() => undefined)
+      await (await this.complete(catalog, work, { need: 'routine' })).retire(store.clock)
+    })
+  }
+
+  /** On the owner: has two other nodes hold a catalog. Returns why none does, although the site has others. */
+  async spread(catalog: Catalog, { nodes, copies }: Survey, work: Work): Promise<Fault | undefined> {
+    const { peers, self } = this.#parts
+    const serialAt = ({ id }: Peer): number =>
+      copies.find((one) => one.holder === id && one.catalog.id === catalog.id)?.catalog.serial ?? 0
+    // Holders stay holders. Then come other zones, and last a witness, whose disk is small.
+    const rank = (peer: Peer): string =>
+      [serialAt(peer) === 0, peer.isWitness, peer.zone === peers.own?.zone].map(Number).join('') +
+      sha256(peer.id + catalog.volume)
+    const queue = nodes
+      .filter(({ id, isLeaving }) => id !== self && !isLeaving)
+      .toSorted((a, b) => rank(a).localeCompare(rank(b)))
+    let fault: Fault | undefined
+    const findHolder = async (): Promise<boolean> => {
+      for (let peer = queue.shift(); peer !== undefined; peer = queue.shift()) {
+        if (serialAt(peer) >= catalog.serial) return true
+        work.report(`copying the backup of ${catalog.claim} to ${peer.name}`)
+        try {
+          await peers.ask(peer.id, 'hold', { catalog: catalog.signed }, work, patienceMs)
+          return true
+        } catch (error) {
+          fault = faultOf(error)
+        }
+      }
+      return false
+    }
+    const found = await Promise.all(Array.from({ length: holdersWanted }, findHolder))
+    return found.includes(true) ? undefined : fault
+  }
+
+  /** On the owner: brings every off-site target up to date, even if one fails. Returns that failure. */
+  sendOffsite(repository: Repository, work: Work): Promise<Fault | undefined> {
+    return this.#uploads.hold([repository.id], work.signal, async () => {
+      let fault: Fault | undefined
+      for (const target of this.#parts.targets()) {
+        for (
+          let { catalog } = repository;
+          catalog && this.#uploaded.get(repository)?.[target.kind] !== catalog;
+        ) {
+          work.report(`copying the backup of ${catalog.claim} off-site`)
+          try {
+            await upload(repository, catalog, target, { ...this.#parts, signal: work.signal })
+            this.#uploaded.set(repository, { ...this.#uploaded.get(repository), [target.kind]: catalog })
+          } catch (error) {
+            // A later backup may have deleted files of this one.
+            if (repository.catalog !== catalog) catalog = repository.catalog
+            else {
+              fault = {
+                detail: `the off-site copy failed: ${faultOf(error).detail}`,
+                remedy: 'Check muster.backup on its node.',
+              }
+              break
+            }
+          }
+        }
+      }
+      return fault
+    })
+  }
+
+  /** When the last backup at each off-site target was taken. */
+  offsiteOf(repository: Repository): Readonly<Record<string, number>> {
+    const entries = Object.entries(this.#uploaded.get(repository) ?? {})
+    return Object.fromEntries(
+      entries.map(([kind, catalog]) => [kind, backupsIn(catalog).at(-1)?.takenAt ?? 0]),
+    )
+  }
+}

@@ -1,0 +1,148 @@
+import { lstat, mkdir, rename, rm } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { isInMemory } from '../../../../components/volumes.ts'
+import { parseJson } from '../../../../core/model/json.ts'
+import {
+  defaultStorage,
+  directoryOf,
+  type LocalVolume,
+  type OpenRepository,
+  type VolumeTools,
+} from '../../../../core/model/volumes.ts'
+import { bytesText } from '../../../../core/status/phrases.ts'
+import { exists, namesIn, readIfThere, syncPath, writeDurably } from '../../../../system/files.ts'
+import type { Snapshot } from './catalog.ts'
+import { urgentFree } from './store.ts'
+import { failure, spaceAt } from '../work.ts'
+
+/**
+ * Where a volume's directory is. A pod can mount only a `live` one, and each arrow is one rename.
+ *
+ * ```
+ *   staged ──▶ live ◀──▶ held ──▶ aside ──▶ trash
+ *                └──────────────────▲
+ * ```
+ * `held`: a move has taken it from its pods, and may give it back. `aside`: other data has replaced it.
+ */
+export const stages = ['live', 'staged', 'held', 'aside', 'trash'] as const
+export type Stage = (typeof stages)[number]
+
+interface Staged {
+  readonly snapshot: string
+  readonly repository: string
+  readonly directory: string
+  /** No writes are missing that the operator expects. */
+  readonly isFinal: boolean
+}
+
+interface DirectoriesInit {
+  readonly root: string
+  readonly tools: VolumeTools
+  readonly keepFree: number
+  /** A directory that is known to be on a disk. */
+  readonly durable: string
+  readonly volumes: () => readonly LocalVolume[] | undefined
+}
+
+/** Where the directory that a PersistentVolume calls `path` is at a stage. */
+export function pathAt(stage: Stage, path: string): string {
+  return stage === 'live' ? path : join(dirname(path), '.muster', stage, basename(path))
+}
+
+/** The directories of volumes on this node. Every step can be repeated, also after a power cut. */
+export class Directories {
+  readonly #init: DirectoriesInit
+
+  constructor(init: DirectoriesInit) {
+    this.#init = init
+  }
+
+  onDisk(stage: Stage, path: string): string {
+    return join(this.#init.root, pathAt(stage, path))
+  }
+
+  async list(): Promise<readonly { readonly path: string; readonly stage: Stage }[]> {
+    const parents = (this.#init.volumes() ?? []).flatMap(({ path, shape }) => (shape ? dirname(path) : []))
+    const found = []
+    for (const parent of new Set([defaultStorage, ...parents]))
+      for (const stage of stages)
+        for (const name of await namesIn(dirname(this.onDisk(stage, join(parent, '*')))))
+          if (directoryOf(name).volume !== '') found.push({ path: join(parent, name), stage })
+    return found
+  }
+
+  /** Restores a snapshot beside its place. After an earlier one, only the difference is written. */
+  async stage(
+    path: string,
+    repository: OpenRepository,
+    snapshot: Snapshot,
+    isFinal: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { tools, keepFree, durable } = this.#init
+    const home = this.onDisk('staged', path)
+    const before = await this.#staged(path)
+    if (before?.isFinal === true) return
+    await mkdir(home, { recursive: true, mode: 0o700 })
+    if (await isInMemory(home, durable))
+      throw failure(`${dirname(path)} is not on a disk`, 'Choose another node with --to.')
+    const lack =
+      snapshot.bytes - (await tools.sizeOf(home)) - (await spaceAt(home, urgentFree(keepFree))).spare
+    if (lack > 0)
+      throw failure(
+        `${dirname(path)} lacks ${bytesText(lack)}`,
+        'Free some space, or choose another node with --to.',
+      )
+    await rm(join(home, 'staged.json'), { force: true })
+    await syncPath(home)
+    const base = before?.repository === repository.path ? before.snapshot : undefined
+    await tools.restore(repository, { snapshot: snapshot.id, target: join(home, 'files'), base }, signal)
+    if (!(await lstat(join(home, 'files', snapshot.directory))).isDirectory())
+      throw failure('the backup holds no directory')
+    const staged: Staged = {
+      snapshot: snapshot.id,
+      repository: repository.path,
+      directory: snapshot.directory,
+      isFinal,
+    }
+    await writeDurably(join(home, 'staged.json'), JSON.stringify(staged), 0o600)
+  }
+
+  /** Makes a held directory live, or one that is staged completely. */
+  async place(path: string): Promise<void> {
+    const [live, home] = [this.onDisk('live', path), this.onDisk('staged', path)]
+    const staged = await this.#staged(path)
+    if (!(await exists(live)))
+      await move(staged?.isFinal ? join(home, 'files', staged.directory) : this.onDisk('held', path), live)
+    if (!(await exists(live))) throw failure(`the data of ${directoryOf(path).claim} is not on this disk`)
+    await this.unstage(path)
+  }
+
+  /** Returns whether it was at the first stage. */
+  shift(path: string, from: Stage, to: Stage): Promise<boolean> {
+    return move(this.onDisk(from, path), this.onDisk(to, path))
+  }
+
+  async unstage(path: string): Promise<void> {
+    await this.shift(path, 'staged', 'trash')
+    await this.emptyTrash(path)
+  }
+
+  emptyTrash(path: string): Promise<void> {
+    return this.#init.tools.remove(this.onDisk('trash', path))
+  }
+
+  async #staged(path: string): Promise<Staged | undefined> {
+    return parseJson((await readIfThere(join(this.onDisk('staged', path), 'staged.json'))) ?? '') as
+      | Staged
+      | undefined
+  }
+}
+
+async function move(from: string, to: string): Promise<boolean> {
+  if (!(await exists(from))) return false
+  await mkdir(dirname(to), { recursive: true, mode: 0o700 })
+  await rename(from, to)
+  for (const path of [to, from]) await syncPath(dirname(path))
+  return true
+}

@@ -1,0 +1,235 @@
+import type { NodeId } from '../../../../core/model/ids.ts'
+import { nowhere } from '../../../../core/model/volumes.ts'
+import { hasCode } from '../../../../errors/index.ts'
+import { readCatalog } from './catalog.ts'
+import { describe, type Item, type Journal, type Operation } from './journal.ts'
+import type { Kind, Messages, Taken } from './messages.ts'
+import type { Parts } from './parts.ts'
+import { failure, type Fault, faultOf, watched, type Work } from '../work.ts'
+
+const beatMs = 3_000
+const takeOverMs = 30_000
+/** Enough for a reboot. */
+const patienceMs = 120_000
+const podsEndMs = 900_000
+const podsPollMs = 500
+
+const overtaken = new Error('another server or a cancellation has changed the operation')
+
+/** Runs the journal's operation on a server. A phase can be repeated from its start, by any server. */
+export class Driver {
+  readonly #parts: Parts
+  readonly #journal: Journal
+  #seen = { mark: '', at: 0 }
+
+  constructor(parts: Parts, journal: Journal) {
+    this.#parts = parts
+    this.#journal = journal
+  }
+
+  /** Returns whether an operation is unfinished. Throws ERR_NOT_READY while the Kubernetes API is down. */
+  async drive(): Promise<boolean> {
+    const { self, time } = this.#parts
+    let operation = await this.#journal.read()
+    if (operation === undefined || operation.phase === 'done') return false
+    try {
+      if (operation.driver !== self) {
+        const mark = `${operation.id} ${operation.beat}`
+        if (mark !== this.#seen.mark) this.#seen = { mark, at: time.now() }
+        if (time.now() - this.#seen.at < takeOverMs) return true
+        operation = await this.#record(operation, { driver: self })
+      }
+      while (operation.phase !== 'done')
+        operation = await this.#record(operation, await this.#attempt(operation))
+    } catch (error) {
+      if (error === overtaken) return true
+      throw error
+    }
+    const { logger } = this.#parts
+    if (operation.fault)
+      logger.warn({ reason: 'VolumeMoveFailed' }, `gave up ${describe(operation)}: ${operation.fault.detail}`)
+    else logger.info({ reason: 'VolumeMoved' }, `finished ${describe(operation)}`)
+    return false
+  }
+
+  #record({ id, phase, driver }: Operation, change: Partial<Operation>): Promise<Operation> {
+    return this.#journal.update((current) => {
+      if (current?.id !== id || current.phase !== phase || current.driver !== driver) throw overtaken
+      return {
+        ...current,
+        ...change,
+        beat: current.beat + 1,
+        ...(change.phase === 'done' && { passwords: {}, credentials: '' }),
+      }
+    })
+  }
+
+  /** Runs one phase, and returns the next. */
+  async #attempt(operation: Operation): Promise<Partial<Operation>> {
+    const { time, signal: stopped, peers } = this.#parts
+    const { phase } = operation
+    const canUndo = phase === 'copy' || phase === 'stop'
+    let message = ''
+    let recordedAt = time.now()
+    const beat = async (): Promise<void> => {
+      try {
+        await this.#record(operation, { message })
+        recordedAt = time.now()
+      } catch (error) {
+        // It stops well before another server may take over.
+        if (error === overtaken || time.now() - recordedAt > takeOverMs / 2) throw error
+      }
+    }
+    try {
+      if (canUndo && operation.history !== peers.history)
+        throw failure('the cluster was restored meanwhile', 'Retry.')
+      return await watched({ time, everyMs: beatMs, signal: stopped }, beat, async (signal) => {
+        const work: Work = { signal, report: (text) => void (message = text) }
+        if (!canUndo)
+          return {
+            phase: 'done',
+            fault: await (phase === 'commit' ? this.#commit(operation, work) : this.#undo(operation, work)),
+          }
+        await (phase === 'copy' ? this.#copy(operation, work) : this.#stop(operation, work))
+        await this.#checkClaims(operation)
+        return { phase: phase === 'copy' ? 'stop' : 'commit', message: '' }
+      })
+    } catch (error) {
+      if (error === overtaken || stopped.aborted || hasCode(error, 'ERR_NOT_READY')) throw error
+      if (canUndo) return { phase: 'undo', fault: faultOf(error) }
+      await this.#record(operation, { message: `retrying: ${faultOf(error).detail}` })
+      throw error
+    }
+  }
+
+  /** The pods run on. */
+  async #copy(operation: Operation, work: Work): Promise<void> {
+    for (const item of operation.items) {
+      const { source, from } = item
+      if (source === 'live')
+        await this.#stage(
+          operation,
+          item,
+          await this.#ask(from!.id!, 'draft', { path: from!.path }, work),
+          false,
+          work,
+        )
+      else if (source !== 'disk') await this.#stage(operation, item, source, true, work)
+    }
+  }
+
+  /** Ends the pods, and copies what they have written since. */
+  async #stop(operation: Operation, work: Work): Promise<void> {
+    const { objects, time, inventory, peers } = this.#parts
+    const items = operation.items.filter(({ from }) => from)
+    for (const { from, source } of items)
+      if (!from!.id && source !== 'disk' && peers.find(from!.node)?.isConnected)
+        throw failure(
+          `${from!.node} is back, and may have later data`,
+          'If the volume should still move, run the command again.',
+        )
+    for (const { template, from } of items) {
+      work.signal.throwIfAborted()
+      await objects.point(template, { node: nowhere, path: from!.path }, true)
+    }
+    await inventory.current()
+    await this.#deletePods(items, () => true)
+    const giveUpAt = time.now() + podsEndMs
+    for (const group of Map.groupBy(
+      items.filter(({ from }) => from!.id),
+      ({ from, source }) => `${from!.id} ${source === 'live'}`,
+    ).values()) {
+      const { from, source, claim } = group[0]!
+      const request = { paths: group.map((item) => item.from!.path), isSaved: source === 'live' }
+      let taken: readonly Taken[] | null
+      while ((taken = await this.#ask(from!.id!, 'release', request, work)) === null) {
+        if (time.now() > giveUpAt)
+          throw failure(`a pod on ${from!.node} keeps using ${claim}`, 'End it, and retry.')
+        work.report(`waiting for the pods of ${claim} to end`)
+        await time.sleep(podsPollMs, work.signal)
+        await this.#deletePods(items, () => true)
+      }
+      if (request.isSaved)
+        for (const [at, item] of group.entries()) await this.#stage(operation, item, taken[at]!, true, work)
+    }
+  }
+
+  /** If the target has died, the volumes name it all the same: it may have placed them. */
+  async #commit({ items, to }: Operation, work: Work): Promise<Fault | undefined> {
+    const { objects, inventory } = this.#parts
+    let fault: Fault | undefined
+    const note = (error: unknown): void => {
+      work.signal.throwIfAborted()
+      if (hasCode(error, 'ERR_NOT_READY')) throw error
+      fault ??= faultOf(error)
+    }
+    for (const { path } of items)
+      if (!fault) await this.#ask(to.id, 'settle', { path, step: 'place' }, work).catch(note)
+    for (const { template, path, from } of items) {
+      work.signal.throwIfAborted()
+      await objects.point(template, { node: to.name, path }, false)
+      if (!from) await objects.createClaim(template).catch(note)
+    }
+    // The scheduler may have placed one by an outdated copy of the volume.
+    await this.#deletePods(items, (node) => node !== to.name)
+    await inventory.current()
+    for (const { from, path } of items)
+      if (!fault && from?.id && (from.path !== path || from.id !== to.id))
+        await this.#tidy(from.id, from.path, 'set-aside', work)
+    return fault
+  }
+
+  async #undo({ items, to, fault, history }: Operation, work: Work): Promise<Fault | undefined> {
+    const { objects, inventory, peers } = this.#parts
+    for (const { template, from, path, claim } of items) {
+      // In a restored etcd, this may be an operation that went on to succeed.
+      if (history === peers.history && from?.id) await this.#tidy(from.id, from.path, 'place', work)
+      work.signal.throwIfAborted()
+      const { name } = template.metadata
+      if (from && ((await objects.template(name)) || (await objects.volumeOf(claim)) === name))
+        await objects.point(template, from, false)
+      await this.#tidy(to.id, path, 'unstage', work)
+    }
+    await inventory.current()
+    return fault
+  }
+
+  async #stage(
+    { to, passwords, credentials }: Operation,
+    { path }: Item,
+    taken: Taken,
+    isFinal: boolean,
+    work: Work,
+  ): Promise<void> {
+    const catalog = readCatalog(taken.catalog, this.#parts.crypto)
+    if (catalog === undefined) throw failure('the catalog of the backup is damaged')
+    const password =
+      passwords[catalog.id] ??
+      (await this.#ask(catalog.owner, 'share', { id: catalog.id, reader: to.id }, work))
+    await this.#ask(to.id, 'stage', { ...taken, path, password, credentials, isFinal }, work)
+  }
+
+  async #checkClaims({ items }: Operation): Promise<void> {
+    for (const { claim, template, from } of items)
+      if ((await this.#parts.objects.volumeOf(claim)) !== (from && template.metadata.name))
+        throw failure(`the claim ${claim} was ${from ? 'deleted' : 'created'} meanwhile`)
+  }
+
+  async #deletePods(items: readonly Item[], isOn: (node: string) => boolean): Promise<void> {
+    const { objects } = this.#parts
+    for (const pod of await objects.pods(items.map(({ claim }) => claim))) {
+      const from = items.find(({ claim }) => pod.claims.includes(claim))?.from
+      if (from && pod.node !== '' && isOn(pod.node) && (!pod.isEnding || !from.id))
+        await objects.deletePod(pod, !from.id)
+    }
+  }
+
+  /** Whatever a node misses here, it does later (settle.ts). */
+  async #tidy(node: NodeId, path: string, step: Messages['settle'][0]['step'], work: Work): Promise<void> {
+    await this.#parts.peers.ask(node, 'settle', { path, step }, work).catch(() => undefined)
+  }
+
+  #ask<K extends Kind>(node: NodeId, kind: K, body: Messages[K][0], work: Work): Promise<Messages[K][1]> {
+    return this.#parts.peers.ask(node, kind, body, work, patienceMs)
+  }
+}

@@ -1,0 +1,287 @@
+import { buffer } from 'node:stream/consumers'
+import type { VolumeItem } from '../../../../api/site-resources.ts'
+import type { VolumeBackup, VolumeSelection } from '../../../../api/volume-resources.ts'
+import { volumeDefaults } from '../../../../config/backup.ts'
+import { policyOf } from '../../../../core/backups/volume-policy.ts'
+import type { Hash, NodeId } from '../../../../core/model/ids.ts'
+import { usage } from '../../../../errors/index.ts'
+import { sha256InPool } from '../../../../system/sha256.ts'
+import { type Controller, Wakeup } from '../../../runtime/controller.ts'
+import type { Context } from '../../../runtime/feature.ts'
+import { Copies } from './copies.ts'
+import { Directories } from './directories.ts'
+import { catalogIn, localSteps } from './local-steps.ts'
+import { type Messages, type Report, schemas, selectionSchema } from './messages.ts'
+import { Operations } from './operations.ts'
+import type { Inventory, Parts } from './parts.ts'
+import { Peers, type Responders } from './peers.ts'
+import { presentVolumes } from './present.ts'
+import { hashOf, readFileList } from './repository.ts'
+import { Schedule } from './schedule.ts'
+import { RepositoryStore } from './store.ts'
+import { backupOf, backupsOf, Surveyor } from './survey.ts'
+import { Taker } from './taker.ts'
+import { keepUp } from './upkeep.ts'
+import { failure, faultOf, Locks, spaceAt, type Work } from '../work.ts'
+
+/** Below this percentage of free space, the kubelet deletes images. */
+const fillingBelow = 15
+const measureEveryMs = 900_000
+/** How long a request waits for a server, as while the site starts. */
+const serverMs = 120_000
+
+/** Loads this node's repositories, and starts the controllers. */
+export async function startProtection(context: Context, inventory: Inventory): Promise<Protection> {
+  const ports = await context.openVolumes!()
+  const settings = context.config.volumes ?? volumeDefaults
+  const store = new RepositoryStore({ ...context, ...ports, settings })
+  await ports.tools.thaw()
+  await store.load()
+  const peers: Peers = new Peers({ ...context, responders: () => protection.responders })
+  const directories = new Directories({
+    ...context,
+    ...ports,
+    ...settings,
+    durable: store.path,
+    volumes: () => inventory.known,
+  })
+  const protection = new Protection({
+    ...context,
+    ...ports,
+    settings,
+    store,
+    inventory,
+    peers,
+    directories,
+    locks: new Locks(),
+  })
+  context.runtime.start(...protection.controllers)
+  return protection
+}
+
+/** Backs up, restores and moves volumes (docs/internals/volumes.md). */
+export class Protection {
+  readonly responders: Responders
+  readonly controllers: readonly Controller[]
+  readonly #parts: Parts
+  readonly #copies: Copies
+  readonly #surveyor: Surveyor
+  readonly #schedule: Schedule
+  #sizes: ReadonlyMap<string, { readonly bytes: number; readonly at: number }> = new Map()
+
+  constructor(parts: Parts) {
+    const { store, peers, signal } = (this.#parts = parts)
+    const copies = (this.#copies = new Copies(parts))
+    const surveyor = (this.#surveyor = new Surveyor(parts))
+    const taker = new Taker(parts, copies)
+    const schedule = (this.#schedule = new Schedule({ ...parts, taker, copies, surveyor }))
+    const operations = new Operations(parts, surveyor)
+    const none = (): null => null
+    this.responders = {
+      ...localSteps(parts, taker, copies),
+      report: () => this.#report(),
+      catalog: async ({ id }) => store.find(id)?.catalog?.signed ?? '',
+      offer: ({ id, name }) => copies.offer(id, name),
+      hold: async (body, work, from) => {
+        const catalog = catalogIn(body.catalog, parts)
+        if (catalog.owner !== from) throw failure('only its owner may change a repository')
+        return copies.hold(catalog, work).then(none)
+      },
+      backUp: ({ volumes }, work) => schedule.request(volumes, work),
+      propose: (intent, work) => operations.propose(intent, work),
+      command: (signed, work) => operations.command(signed, work).then(none),
+      follow: ({ id }, work) => operations.follow(id, work).then(none),
+      evacuate: ({ claim }, work, from) => operations.evacuate(claim, from, work).then(none),
+    }
+    const work: Work = { signal, report: () => undefined }
+    const loop = (name: string, everyMs: number, run: () => Promise<unknown>): Controller => ({
+      name,
+      everyMs,
+      wakeup: new Wakeup(),
+      hangsAfterMs: operations.hangsAfterMs,
+      reconcile: async () => void (await run()),
+    })
+    const copiers = (['peers', 'offsite'] as const).map((task) =>
+      loop(`volume-${task}`, 30_000, () => schedule.copyDue(task, work)),
+    )
+    this.controllers = [
+      loop('volume-survey', 20_000, async () => {
+        peers.abortAbandoned()
+        await store.tick()
+        await surveyor.take()
+      }),
+      loop('volume-backups', 10_000, async () => {
+        if (await schedule.takeDue(work)) for (const { wakeup } of copiers) wakeup?.wake()
+        await this.#measure()
+      }),
+      ...copiers,
+      loop(
+        'volume-upkeep',
+        300_000,
+        async () => surveyor.last && keepUp({ ...parts, taker, copies }, surveyor.last, work),
+      ),
+      operations,
+    ]
+  }
+
+  respond(request: Uint8Array, from: NodeId): Promise<object> {
+    return this.#parts.peers.respond(request, from).catch((error: unknown) => ({ fault: faultOf(error) }))
+  }
+
+  readChunk(chunk: Hash): Promise<Uint8Array | undefined> {
+    return this.#copies.readChunk(chunk)
+  }
+
+  /** By the last survey. */
+  present(items: readonly VolumeItem[]): readonly VolumeItem[] {
+    const { inventory, time, peers, targets } = this.#parts
+    const survey = this.#surveyor.last
+    const isAlone = peers.all.length === 1 && targets().length === 0
+    return survey
+      ? presentVolumes(items, { survey, volumes: inventory.known ?? [], now: time.wallMs() / 1_000, isAlone })
+      : items
+  }
+
+  /** Asks all reachable nodes. */
+  async backups(): Promise<readonly VolumeBackup[]> {
+    return backupsOf((await this.#surveyor.take()).copies)
+  }
+
+  /** One node's failure does not keep the others from their backups. */
+  async backUp(selection: VolumeSelection, work: Work): Promise<readonly VolumeBackup[]> {
+    const { inventory, peers } = this.#parts
+    const { claims = [], namespace } = selectionSchema.safeParse(selection).data ?? malformed()
+    const known = (await inventory.current()) ?? inventory.known ?? []
+    const all = known.filter(({ shape, annotations }) => shape && policyOf(annotations).isOn)
+    const other = claims.find((claim) => !all.some((one) => one.claim === claim))
+    if (other !== undefined)
+      throw failure(`${other} has no local-path volume, or its annotation turns backups off`)
+    const wanted = all.filter(
+      ({ claim }) =>
+        (claims.length === 0 || claims.includes(claim)) &&
+        (namespace === undefined || claim.startsWith(`${namespace}/`)),
+    )
+    const asked = [...Map.groupBy(wanted, ({ node }) => node)].map(async ([node, volumes]) => {
+      const peer = peers.find(node)
+      if (peer === undefined) throw failure(`${volumes[0]?.claim} is stranded or moving`)
+      return peers.ask(peer.id, 'backUp', { volumes: volumes.map(({ name }) => name) }, work, 20_000)
+    })
+    await Promise.allSettled(asked)
+    const taken = (await Promise.all(asked)).flat()
+    const found = await this.backups()
+    return taken.map(({ catalog: signed, snapshot }) => {
+      const catalog = catalogIn(signed, this.#parts)
+      return found.find((one) => one.snapshot === snapshot) ?? backupOf(catalog, catalog.snapshots.at(-1)!)
+    })
+  }
+
+  /** Asks this node if it is a server, or else another. If that one dies, it asks the next. */
+  async askServer<K extends 'propose' | 'command' | 'follow' | 'evacuate'>(
+    kind: K,
+    body: Messages[K][0],
+    work: Work,
+  ): Promise<Messages[K][1]> {
+    const { peers, time } = this.#parts
+    const request = schemas[kind][0].safeParse(body).data ?? malformed()
+    for (let giveUpAt = time.now() + serverMs; time.now() < giveUpAt; await time.sleep(1_000, work.signal)) {
+      work.signal.throwIfAborted()
+      const server = [peers.own, ...peers.all].find(
+        (one) => one?.isServer && one.isConnected && one.isReady && !one.isWitness,
+      )
+      if (server === undefined) work.report('waiting for a server that is ready')
+      else
+        try {
+          return await peers.ask(server.id, kind, request, work, 30_000)
+        } catch (error) {
+          if (peers.find(server.id)?.isConnected) throw error
+          giveUpAt = time.now() + serverMs
+        }
+    }
+    throw failure('no server is ready', 'See `muster why`.')
+  }
+
+  /** Moves this node's volumes to others. Returns a sentence about those that stay, which get a last backup. */
+  async evacuate(work: Work): Promise<string> {
+    const { inventory, peers } = this.#parts
+    const notes: string[] = []
+    // Another node that leaves may bring more meanwhile.
+    for (const tried = new Set<string>(); ;) {
+      const volumes = (await inventory.current()) ?? inventory.known ?? []
+      const next = volumes.find(
+        ({ name, node, shape }) => node === peers.own?.name && shape && !tried.has(name),
+      )
+      if (next === undefined) return notes.join(' ')
+      const { claim, name } = next
+      tried.add(name)
+      await this.askServer('evacuate', { claim }, work).catch(async (error: unknown) => {
+        work.signal.throwIfAborted()
+        notes.push(`The volume ${claim} is stranded on this node: ${faultOf(error).detail}.`)
+        await this.#schedule.request([name], work).catch(() => undefined)
+      })
+    }
+  }
+
+  /** The files of a repository, still encrypted, each from any node that has it intact. */
+  async *download(id: string, work: Work): AsyncGenerator<readonly [name: string, content: Buffer]> {
+    const { copies } = await this.#surveyor.take()
+    const same = copies
+      .filter(({ catalog }) => catalog.id === id)
+      .toSorted((a, b) => b.catalog.serial - a.catalog.serial)
+    const catalog = same[0]?.catalog
+    if (catalog === undefined) throw failure('no reachable node has this backup')
+    const read = async (name: string): Promise<Buffer> => {
+      for (const { holder } of same) {
+        const content = await buffer(this.#copies.sourceAt(holder!, id, work)(name)).catch(() => undefined)
+        if (content && (await sha256InPool(content)) === hashOf(name, catalog)) return content
+      }
+      throw failure(
+        `no reachable node has an intact copy of ${name.slice(0, 20)}`,
+        'Retry: a later backup may have replaced it.',
+      )
+    }
+    yield ['password.age', Buffer.from(catalog.sealed, 'hex')]
+    // Snapshots first, which the next backup may forget.
+    for (const [name] of readFileList(await read(catalog.list[0])).toReversed())
+      yield [name, await read(name)]
+  }
+
+  async #report(): Promise<Report> {
+    const { store, directories } = this.#parts
+    const found = (await directories.list()).map(async ({ path, stage }) => ({
+      path,
+      stage,
+      bytes: this.#sizes.get(path)?.bytes,
+      isFilling: await spaceAt(directories.onDisk(stage, path), fillingBelow).then(
+        ({ spare }) => spare < 0,
+        () => false,
+      ),
+      fault: this.#schedule.faultOf(path),
+    }))
+    return {
+      directories: await Promise.all(found),
+      spareBytes: await store.room('urgent').catch(() => 0),
+      repositories: store.all.flatMap((one) =>
+        one.catalog && !one.notes.isDamaged
+          ? { id: one.id, serial: one.catalog.serial, offsite: this.#copies.offsiteOf(one) }
+          : [],
+      ),
+    }
+  }
+
+  /** local-path ignores the capacity of a claim, so only the disk knows. */
+  async #measure(): Promise<void> {
+    const { directories, tools, time } = this.#parts
+    const sizes = new Map<string, { bytes: number; at: number }>()
+    for (const { path, stage } of await directories.list()) {
+      const known = this.#sizes.get(path)
+      if (known && (stage === 'aside' || time.now() - known.at < measureEveryMs)) sizes.set(path, known)
+      else if (stage === 'live' || stage === 'aside')
+        sizes.set(path, { bytes: await tools.sizeOf(directories.onDisk(stage, path)), at: time.now() })
+    }
+    this.#sizes = sizes
+  }
+}
+
+function malformed(): never {
+  throw usage('the request is malformed: a claim is NAMESPACE/NAME, in lower case')
+}

@@ -1,0 +1,127 @@
+import { dirname } from 'node:path'
+import { directoryOf, type LocalVolume, type S3Credentials } from '../../../../core/model/volumes.ts'
+import { type Catalog, readCatalog } from './catalog.ts'
+import type { Copies } from './copies.ts'
+import { pathAt } from './directories.ts'
+import type { Messages } from './messages.ts'
+import type { Parts } from './parts.ts'
+import type { Responders } from './peers.ts'
+import { urgentFree } from './store.ts'
+import type { Taker } from './taker.ts'
+import { failure, spaceAt, watched, type Work } from '../work.ts'
+
+type Step = 'draft' | 'release' | 'share' | 'stage' | 'settle'
+
+const roomCheckMs = 1_000
+
+export function catalogIn(signed: string, { crypto }: Pick<Parts, 'crypto'>): Catalog {
+  const catalog = readCatalog(signed, crypto)
+  if (catalog === undefined) throw failure('the catalog of the backup is damaged')
+  return catalog
+}
+
+/** What a node does to its own disk for a move or a restore. Only a server may ask: it can reach any volume through a pod. */
+export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Responders, Step> {
+  const { peers, locks, inventory, directories, tools, store, unseal, logger, time, settings } = parts
+  const nameOf = (path: string): string => directoryOf(path).volume
+  const step =
+    <K extends Step>(
+      volumesOf: (body: Messages[K][0]) => readonly string[],
+      run: (body: Messages[K][0], work: Work) => Promise<Messages[K][1]>,
+    ) =>
+    async (body: Messages[K][0], work: Work, from: string): Promise<Messages[K][1]> => {
+      if (peers.find(from)?.isServer !== true) throw failure('only a server may ask for that')
+      return locks.hold(volumesOf(body), work.signal, () => run(body, work))
+    }
+  const volumesAt = async (paths: readonly string[]): Promise<readonly LocalVolume[]> => {
+    const all = (await inventory.current()) ?? inventory.known
+    return paths.map((path) => {
+      const volume = all?.find(({ name, shape }) => name === nameOf(path) && shape)
+      if (volume === undefined) throw failure(`the volume of ${directoryOf(path).claim} is gone`)
+      return { ...volume, path }
+    })
+  }
+  return {
+    draft: step<'draft'>(
+      ({ path }) => [nameOf(path)],
+      async ({ path }, work) => (await taker.take(await volumesAt([path]), 'draft', work))[0]!,
+    ),
+    release: step<'release'>(
+      ({ paths }) => paths.map(nameOf),
+      async ({ paths, isSaved }, work) => {
+        const isUsed = async (): Promise<boolean> =>
+          (await tools.users()).some(({ volumes }) => paths.some((path) => volumes.includes(nameOf(path))))
+        if (await isUsed()) return null
+        for (const path of paths) await directories.shift(path, 'live', 'held')
+        // A pod may have mounted one just before. None can from here on.
+        if (await isUsed()) return null
+        return isSaved ? taker.take(await volumesAt(paths), 'final', work) : []
+      },
+    ),
+    share: step<'share'>(
+      ({ id }) => [store.find(id)?.catalog?.volume ?? ''],
+      async ({ id, reader }) => {
+        const repository = store.find(id)
+        if (!repository?.catalog || peers.find(reader)?.id !== reader)
+          throw failure('the backup or its target is gone')
+        return taker.share(repository, reader)
+      },
+    ),
+    stage: step<'stage'>(
+      ({ path, catalog }) => [nameOf(path), catalogIn(catalog, parts).volume],
+      async ({ path, isFinal, ...body }, work) => {
+        const catalog = catalogIn(body.catalog, parts)
+        const snapshot = catalog.snapshots.find(({ id }) => id === body.snapshot)
+        if (snapshot === undefined) throw failure('the catalog does not name the backup')
+        const password = await unseal(body.password)
+        const credentials = body.credentials
+          ? (JSON.parse(await unseal(body.credentials)) as S3Credentials)
+          : undefined
+        const checkRoom = async (): Promise<void> => {
+          const { spare } = await spaceAt(
+            directories.onDisk('staged', path),
+            urgentFree(settings.keepFree),
+          ).catch(() => ({ spare: 0 }))
+          if (spare < 0)
+            throw failure(
+              `${dirname(path)} is almost full`,
+              'Free some space, or choose another node with --to.',
+            )
+        }
+        const attempt = async (isThorough: boolean): Promise<void> => {
+          work.report(`copying ${catalog.claim} to ${peers.own?.name}`)
+          const repository = await copies.complete(catalog, work, { need: 'urgent', isThorough, credentials })
+          work.report(`restoring ${catalog.claim} on ${peers.own?.name}`)
+          await watched({ time, everyMs: roomCheckMs, signal: work.signal }, checkRoom, (signal) =>
+            directories.stage(path, { path: repository.path, password }, snapshot, isFinal, signal),
+          )
+        }
+        // The second attempt replaces damaged files from other copies.
+        await attempt(false).catch(() => attempt(true))
+        return null
+      },
+    ),
+    settle: step<'settle'>(
+      ({ path }) => [nameOf(path)],
+      async ({ path, step: wanted }) => {
+        const { claim } = directoryOf(path)
+        if (wanted === 'place') await directories.place(path)
+        if (wanted === 'unstage') await directories.unstage(path)
+        if (
+          wanted === 'set-aside' &&
+          ((await directories.shift(path, 'held', 'aside')) ||
+            (await directories.shift(path, 'live', 'aside')))
+        )
+          logger.info(
+            { reason: 'VolumeSetAside' },
+            `set aside the replaced data of ${claim}, in ${pathAt('aside', path)}`,
+          )
+        if (wanted === 'discard' && (await directories.shift(path, 'aside', 'trash'))) {
+          await directories.emptyTrash(path)
+          logger.info({ reason: 'VolumeDiscarded' }, `deleted the data of ${claim} that was set aside`)
+        }
+        return null
+      },
+    ),
+  }
+}

@@ -1,0 +1,154 @@
+import { z } from 'zod'
+import type {
+  SignedVolumeCommand,
+  VolumeCommand,
+  VolumeIntent,
+  VolumeProposal,
+  VolumeSelection,
+} from '../../../../api/volume-resources.ts'
+import { repositoryFile } from '../../../../core/backups/volume-choice.ts'
+import { directoryOf } from '../../../../core/model/volumes.ts'
+import { type Stage, stages } from './directories.ts'
+import { repositoriesMax } from './store.ts'
+import type { Fault } from '../work.ts'
+
+/** What a node tells about its disk. */
+export interface Report {
+  readonly spareBytes: number
+  readonly directories: readonly {
+    readonly path: string
+    readonly stage: Stage
+    readonly bytes?: number | undefined
+    readonly isFilling: boolean
+    readonly fault?: Fault | undefined
+  }[]
+  readonly repositories: readonly {
+    readonly id: string
+    readonly serial: number
+    /** When the last backup at each off-site target was taken. */
+    readonly offsite: Readonly<Record<string, number>>
+  }[]
+}
+
+/** A snapshot, and the signed catalog that names it. */
+export interface Taken {
+  readonly catalog: string
+  readonly snapshot: string
+}
+
+/** Requests and responses of `/muster/volumes/1` (docs/internals/volumes.md). */
+export interface Messages {
+  report: [null, Report]
+  catalog: [{ id: string }, string]
+  /** The id under which the chunk exchange serves a file. */
+  offer: [{ id: string; name: string }, string]
+  hold: [{ catalog: string }, null]
+  backUp: [{ volumes: readonly string[] }, readonly Taken[]]
+  // From servers only.
+  draft: [{ path: string }, Taken]
+  /** Takes directories from their pods, and backs them up if asked. null: a pod still has one. */
+  release: [{ paths: readonly string[]; isSaved: boolean }, readonly Taken[] | null]
+  share: [{ id: string; reader: string }, string]
+  stage: [Taken & { path: string; password: string; credentials: string; isFinal: boolean }, null]
+  settle: [{ path: string; step: 'place' | 'set-aside' | 'unstage' | 'discard' }, null]
+  // To servers only.
+  propose: [VolumeIntent, VolumeProposal]
+  command: [SignedVolumeCommand, null]
+  follow: [{ id: string }, null]
+  /** Moves a volume off the node that asks. */
+  evacuate: [{ claim: string }, null]
+}
+
+export type Kind = keyof Messages
+
+const text = z.string()
+const id = text.regex(/^[0-9a-f]{32}$/)
+const claim = text.regex(/^[a-z0-9-]{1,63}\/[a-z0-9][a-z0-9.-]{0,252}$/)
+const path = text.refine(
+  (one) => one.startsWith('/') && !one.includes('/../') && directoryOf(one).volume !== '',
+)
+const taken = z.object({ catalog: text, snapshot: text })
+const none = z.null()
+
+export const faultSchema: z.ZodType<Fault> = z.object({
+  detail: text.max(4_000),
+  remedy: text.max(1_000).optional(),
+})
+
+const intent = z.object({
+  action: z.enum(['move', 'restore', 'recover']),
+  claims: z.array(claim).min(1),
+  to: text.optional(),
+  at: z.int().optional(),
+  newClaim: claim.optional(),
+  credentials: z.object({ accessKeyId: text, secretAccessKey: text }).optional(),
+})
+
+const backup = z.object({
+  claim,
+  volume: text,
+  takenAt: z.int(),
+  bytes: z.int(),
+  node: text,
+  places: z.array(text),
+  repository: id,
+  snapshot: text,
+  directory: text,
+})
+
+const change = z.object({
+  claim,
+  from: text,
+  isForced: z.boolean(),
+  backup: backup.optional(),
+  sealed: text.optional(),
+})
+
+const report = z.object({
+  spareBytes: z.number(),
+  directories: z.array(
+    z.object({
+      path,
+      stage: z.enum(stages),
+      bytes: z.int().optional(),
+      isFilling: z.boolean(),
+      fault: faultSchema.optional(),
+    }),
+  ),
+  repositories: z
+    .array(z.object({ id, serial: z.int(), offsite: z.record(text.max(16), z.int()) }))
+    .max(repositoriesMax),
+})
+
+export const schemas: {
+  readonly [K in Kind]: readonly [z.ZodType<Messages[K][0]>, z.ZodType<Messages[K][1]>]
+} = {
+  report: [none, report],
+  catalog: [z.object({ id }), text],
+  offer: [z.object({ id, name: text.regex(repositoryFile) }), text.regex(/^[0-9a-f]{64}$/)],
+  hold: [z.object({ catalog: text }), none],
+  backUp: [z.object({ volumes: z.array(text) }), z.array(taken)],
+  draft: [z.object({ path }), taken],
+  release: [z.object({ paths: z.array(path), isSaved: z.boolean() }), z.array(taken).nullable()],
+  share: [z.object({ id, reader: text }), text],
+  stage: [taken.extend({ path, password: text, credentials: text, isFinal: z.boolean() }), none],
+  settle: [z.object({ path, step: z.enum(['place', 'set-aside', 'unstage', 'discard']) }), none],
+  propose: [
+    intent,
+    z.object({ digest: text, to: text, toId: text, changes: z.array(change), running: id.optional() }),
+  ],
+  command: [z.object({ text, signer: text, signature: text.regex(/^[0-9a-f]{128}$/) }), none],
+  follow: [z.object({ id }), none],
+  evacuate: [z.object({ claim }), none],
+}
+
+export const commandSchema: z.ZodType<VolumeCommand> = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('start'), id, intent, digest: text, passwords: z.record(id, text) }),
+  z.object({ kind: z.literal('cancel'), id }),
+  z.object({ kind: z.literal('discard'), node: text, path }),
+])
+
+export const selectionSchema: z.ZodType<VolumeSelection> = z.strictObject({
+  claims: z.array(claim).optional(),
+  namespace: text.optional(),
+})

@@ -1,0 +1,78 @@
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { OffsiteTarget, S3Credentials } from '../../../../core/model/volumes.ts'
+import { readBody } from '../../../../system/http.ts'
+import { JsonCache } from '../../../../system/json-cache.ts'
+import { type Catalog, catalogBytesMax, readCatalog } from './catalog.ts'
+import type { Parts } from './parts.ts'
+import { type FileSource, lacksFile, type Repository } from './repository.ts'
+import type { Copy } from './survey.ts'
+import { failure, faultOf } from '../work.ts'
+
+// Off-site, a repository is at volumes/NAMESPACE_CLAIM/ID. A bucket gets a complete copy each month, at MONTH-ID, so that
+// its lifecycle rule never deletes an old file that a new backup needs.
+
+function folderOf(claim: string): string {
+  return `volumes/${claim.replace('/', '_')}`
+}
+
+/** Uploads what a target lacks of a catalog, and then the catalog. It resumes after a failure. */
+export async function upload(
+  repository: Repository,
+  catalog: Catalog,
+  target: OffsiteTarget,
+  { time, signal }: Parts,
+): Promise<void> {
+  const month = target.remove ? '' : new Date(time.wallMs()).toISOString().slice(0, 8)
+  const folder = `${folderOf(catalog.claim)}/${month}${catalog.id}`
+  const place = `${target.address}/${folder}`
+  const memory = new JsonCache<{ place: string; names: readonly string[] }>(
+    join(repository.path, `sent-${target.kind}.json`),
+  )
+  const before = await memory.load()
+  const sent = new Set(before?.place === place ? before.names : [])
+  const wanted = new Set(['password.age', ...(await repository.listed(catalog)).map(([name]) => name)])
+  // The next backup may replace catalog.json meanwhile.
+  const outgoing = join(repository.path, 'outgoing.json')
+  try {
+    for (const name of wanted) {
+      if (sent.has(name) && (await target.has?.(`${folder}/${name}`)) !== false) continue
+      if (name !== 'password.age' && !(await repository.isIntact(name, catalog)))
+        throw failure(`${lacksFile} ${name.slice(0, 20)}`)
+      await target.put(`${folder}/${name}`, join(repository.path, name), signal)
+      sent.add(name)
+    }
+    await writeFile(outgoing, catalog.signed)
+    await target.put(`${folder}/catalog.json`, outgoing, signal)
+    for (const name of [...sent.difference(wanted)].toReversed()) {
+      await target.remove?.(`${folder}/${name}`)
+      sent.delete(name)
+    }
+  } finally {
+    await rm(outgoing, { force: true })
+    await memory.save({ place, names: [...sent] })
+  }
+}
+
+/** The off-site repositories of a claim, and why a target cannot be read. */
+export async function findOffsite(
+  { targets, crypto }: Parts,
+  claim: string,
+  credentials: S3Credentials | undefined,
+  signal: AbortSignal,
+): Promise<{ readonly copies: readonly (Copy & { readonly source: FileSource })[]; readonly fault: string }> {
+  const copies = []
+  let fault = ''
+  const note = (error: unknown): undefined => {
+    // A copy has no catalog until it is complete.
+    if (!/ENOENT|ENOTDIR|NoSuchKey/.test(faultOf(error).detail)) fault = faultOf(error).detail
+  }
+  for (const target of targets(credentials))
+    for (const folder of (await target.folders(folderOf(claim), signal).catch(note)) ?? []) {
+      const source: FileSource = (name) => target.get(`${folderOf(claim)}/${folder}/${name}`, signal)
+      const text = await Promise.try(() => readBody(source('catalog.json'), catalogBytesMax)).catch(note)
+      const catalog = text && readCatalog(text.toString(), crypto)
+      if (catalog?.claim === claim) copies.push({ catalog, place: target.kind, source })
+    }
+  return { copies, fault }
+}

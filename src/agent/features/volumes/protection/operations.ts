@@ -1,0 +1,254 @@
+import { randomBytes } from 'node:crypto'
+import type {
+  SignedVolumeCommand,
+  VolumeCommand,
+  VolumeIntent,
+  VolumeProposal,
+} from '../../../../api/volume-resources.ts'
+import { wrapFileKey } from '../../../../components/volumes.ts'
+import type { NodeId } from '../../../../core/model/ids.ts'
+import { parseJson } from '../../../../core/model/json.ts'
+import { hasCode } from '../../../../errors/index.ts'
+import { sha256 } from '../../../../system/sha256.ts'
+import { type Controller, type NextPass, Wakeup } from '../../../runtime/controller.ts'
+import { pathAt } from './directories.ts'
+import { Driver } from './driver.ts'
+import { describe, Journal, type Operation } from './journal.ts'
+import { commandSchema } from './messages.ts'
+import type { Parts } from './parts.ts'
+import { type Plan, plan, type PlanRequest } from './planner.ts'
+import { settlingOf } from './settle.ts'
+import type { Surveyor } from './survey.ts'
+import { failure, faultOf, type Work } from '../work.ts'
+
+/** Longer than Kubernetes needs to notice a dead node. */
+const readyMs = 180_000
+const retryMs = 2_000
+const followMs = 500
+const earlierKept = 8
+
+/** A server's part: it plans moves and restores, starts those that an operator has signed, and sees them through. */
+export class Operations implements Controller {
+  readonly name = 'volume-operations'
+  readonly everyMs = 15_000
+  readonly hangsAfterMs: number = 24 * 3_600_000
+  readonly wakeup: Wakeup = new Wakeup()
+  readonly #parts: Parts
+  readonly #surveyor: Surveyor
+  readonly #journal: Journal
+  readonly #driver: Driver
+
+  constructor(parts: Parts, surveyor: Surveyor) {
+    this.#parts = parts
+    this.#surveyor = surveyor
+    this.#journal = new Journal(parts.objects)
+    this.#driver = new Driver(parts, this.#journal)
+  }
+
+  async reconcile(): Promise<NextPass> {
+    const { own } = this.#parts.peers
+    if (!own?.isServer || own.isWitness) return undefined
+    try {
+      return (await this.#driver.drive()) ? { afterMs: retryMs } : await this.#settle()
+    } catch (error) {
+      if (hasCode(error, 'ERR_NOT_READY')) return { afterMs: retryMs }
+      throw error
+    }
+  }
+
+  async propose(intent: VolumeIntent, work: Work): Promise<VolumeProposal> {
+    const last = await (intent.action === 'recover' ? this.#idle(work) : this.#read(work))
+    if (last && last.phase !== 'done') {
+      const { action, claims, newClaim, at } = last.intent
+      const isSame =
+        [action, claims, newClaim, at, last.to.name].join() ===
+        [intent.action, intent.claims, intent.newClaim, intent.at ?? at, intent.to ?? last.to.name].join()
+      if (!isSame) throw busy(last)
+      return { digest: '', to: last.to.name, toId: last.to.id, changes: [], running: last.id }
+    }
+    const found = await this.#plan({ intent, id: newId() }, work)
+    return {
+      digest: this.#digest(found, last),
+      to: found?.to.name ?? '',
+      toId: found?.to.id ?? '',
+      changes: found?.changes ?? [],
+    }
+  }
+
+  async command({ text, signer, signature }: SignedVolumeCommand, work: Work): Promise<void> {
+    const { peers, crypto } = this.#parts
+    if (
+      !peers.operators.includes(signer) ||
+      !crypto.verifyOperator(signer, 'muster/volume-command/1', { text }, Buffer.from(signature, 'hex'))
+    )
+      throw failure('the request is not signed by an operator key', 'See `muster access`.')
+    const command = commandSchema.parse(parseJson(text))
+    if (command.kind === 'start') return this.#start(command, work)
+    if (command.kind === 'discard') return this.#discard(command, work)
+    await this.#journal.update((current) => {
+      if (current?.id !== command.id || current.phase === 'commit' || current.phase === 'done')
+        throw failure('it is too late to cancel')
+      return { ...current, phase: 'undo', fault: { detail: 'an operator has cancelled it' } }
+    })
+    await this.#idle(work)
+  }
+
+  /** Waits for the end of an operation, and throws its failure. */
+  async follow(id: string, work: Work): Promise<void> {
+    const last = await this.#idle(work, id)
+    const outcome = [last, ...(last?.earlier ?? [])].find((one) => one?.id === id)
+    if (outcome === undefined) throw failure('the cluster has no record of this operation')
+    if (outcome.fault) throw failure(outcome.fault.detail, outcome.fault.remedy)
+  }
+
+  /** A node needs no key to give away its own volumes, as it needs none to leave. */
+  async evacuate(claim: string, from: NodeId, work: Work): Promise<void> {
+    const { inventory, peers } = this.#parts
+    const last = await this.#idle(work)
+    if (
+      (await inventory.current())?.some((one) => one.claim === claim && one.node === peers.nameOf(from)) ===
+      false
+    )
+      return
+    const request = { intent: { action: 'move', claims: [claim] }, id: newId(), isLeaving: true } as const
+    const found = await this.#plan(request, work)
+    if (!found?.items.every((item) => item.source === 'live' && item.from?.id === from))
+      throw failure(`the data of ${claim} is not on that node`)
+    try {
+      await this.#begin({ ...request, passwords: {} }, found, last, work)
+    } catch (error) {
+      // Another node may be leaving too.
+      if ((await this.#read(work))?.id === last?.id) throw error
+      return this.evacuate(claim, from, work)
+    }
+    await this.follow(request.id, work)
+  }
+
+  async #start(command: Extract<VolumeCommand, { kind: 'start' }>, work: Work): Promise<void> {
+    const last = await this.#read(work)
+    if (last?.id === command.id) return
+    if (last && last.phase !== 'done') throw busy(last)
+    const found = await this.#plan(command, work)
+    if (found === undefined || this.#digest(found, last) !== command.digest)
+      throw failure(
+        'the volumes or their backups have changed since the request was signed',
+        'Run the command again.',
+      )
+    await this.#begin(command, found, last, work)
+  }
+
+  async #begin(
+    request: PlanRequest & Pick<Operation, 'passwords'>,
+    { to, items }: Plan,
+    last: Operation | undefined,
+    work: Work,
+  ): Promise<void> {
+    const {
+      id,
+      passwords,
+      intent: { credentials, ...intent },
+    } = request
+    const operation: Operation = {
+      id,
+      history: this.#parts.peers.history,
+      intent,
+      phase: 'copy',
+      to: { id: to.id, name: to.name },
+      items,
+      passwords,
+      credentials: credentials ? await wrapFileKey(Buffer.from(JSON.stringify(credentials)), to.id) : '',
+      driver: this.#parts.self,
+      beat: 0,
+      message: '',
+      earlier: last ? [{ id: last.id, fault: last.fault }, ...last.earlier].slice(0, earlierKept) : [],
+    }
+    await this.#patiently(work, () =>
+      this.#journal.update((current) => {
+        if (current?.id === id) return current
+        if (current && current.id !== last?.id) throw busy(current)
+        return operation
+      }),
+    )
+    this.wakeup.wake()
+  }
+
+  async #discard({ node, path }: Extract<VolumeCommand, { kind: 'discard' }>, work: Work): Promise<void> {
+    const { directories } = await this.#surveyor.take()
+    const found = directories.find(
+      (one) => one.stage === 'aside' && one.peer.name === node && pathAt('aside', one.path) === path,
+    )
+    if (found === undefined) throw failure(`${node} does not report ${path} as set aside`)
+    await this.#parts.peers.ask(found.peer.id, 'settle', { path: found.path, step: 'discard' }, work)
+  }
+
+  async #settle(): Promise<void> {
+    const { inventory, peers, signal } = this.#parts
+    const { last } = this.#surveyor
+    if (!last?.directories.some((one) => settlingOf(one, inventory.known ?? [], last))) return
+    const before = await this.#journal.read()
+    const [volumes, survey] = [await inventory.current(), await this.#surveyor.take()]
+    if (volumes === undefined || (before && before.phase !== 'done')) return
+    for (const found of survey.directories) {
+      const step = settlingOf(found, volumes, survey)
+      if (step && (await this.#journal.read())?.id === before?.id)
+        await peers
+          .ask(found.peer.id, 'settle', { path: found.path, step }, { signal, report: () => undefined })
+          .catch(() => undefined)
+    }
+  }
+
+  #digest(found: Plan | undefined, last: Operation | undefined): string {
+    const items = found?.items.map(({ claim, from, source }) => [
+      claim,
+      from,
+      typeof source === 'string' ? source : source.snapshot,
+    ])
+    return sha256(JSON.stringify([this.#parts.peers.history, last?.id, found?.to.id, items]))
+  }
+
+  #plan(request: PlanRequest, work: Work): Promise<Plan | undefined> {
+    return this.#patiently(work, async () => plan(this.#parts, await this.#surveyor.take(), request, work))
+  }
+
+  #read(work: Work): Promise<Operation | undefined> {
+    return this.#patiently(work, () => this.#journal.read())
+  }
+
+  /** Waits until no operation runs, or not this one. */
+  async #idle(work: Work, id?: string): Promise<Operation | undefined> {
+    for (;;) {
+      const current = await this.#read(work)
+      if (current === undefined || current.phase === 'done' || current.id !== (id ?? current.id))
+        return current
+      if (current.message !== '' || current.beat === 0)
+        work.report(current.message || `waiting for ${describe(current)}`)
+      await this.#parts.time.sleep(followMs, work.signal)
+    }
+  }
+
+  async #patiently<T>({ signal, report }: Work, task: () => Promise<T>): Promise<T> {
+    const { time } = this.#parts
+    for (const giveUpAt = time.now() + readyMs; ; await time.sleep(retryMs, signal)) {
+      signal.throwIfAborted()
+      try {
+        return await task()
+      } catch (error) {
+        if (!hasCode(error, 'ERR_NOT_READY')) throw error
+        if (time.now() > giveUpAt)
+          throw failure(faultOf(error).detail, 'See `muster why`, and run the command again.')
+        report(`waiting: ${faultOf(error).detail}`)
+      }
+    }
+  }
+}
+
+function newId(): string {
+  return randomBytes(16).toString('hex')
+}
+
+function busy(operation: Operation): Error {
+  return failure(
+    `${describe(operation)} is under way`,
+    'Retry when it has ended. To stop it, repeat its command with --cancel.',
+  )
+}

@@ -1,0 +1,27 @@
+import type { VolumePorts } from '../../../../components/volumes.ts'
+import type { VolumeSettings } from '../../../../config/backup.ts'
+import type { LocalVolume } from '../../../../core/model/volumes.ts'
+import type { Uses } from '../../../runtime/feature.ts'
+import type { Directories } from './directories.ts'
+import type { Peers } from './peers.ts'
+import type { RepositoryStore } from './store.ts'
+import type { Locks } from '../work.ts'
+
+export interface Inventory {
+  /** The last list that the Kubernetes API gave. */
+  readonly known: readonly LocalVolume[] | undefined
+  /** Asks the API. Undefined if it does not respond. */
+  current(): Promise<readonly LocalVolume[] | undefined>
+}
+
+/** What all classes of this folder share. */
+export interface Parts
+  extends VolumePorts, Uses<'self' | 'time' | 'crypto' | 'chunks' | 'logger' | 'signal'> {
+  readonly settings: VolumeSettings
+  readonly inventory: Inventory
+  readonly peers: Peers
+  readonly store: RepositoryStore
+  readonly directories: Directories
+  /** By the name of a volume: for its directories, and for all of its repositories. */
+  readonly locks: Locks
+}

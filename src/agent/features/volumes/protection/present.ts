@@ -1,0 +1,83 @@
+import type { VolumeItem } from '../../../../api/site-resources.ts'
+import type { VolumeBackup } from '../../../../api/volume-resources.ts'
+import { lastBackup } from '../../../../core/backups/volume-choice.ts'
+import { policyOf } from '../../../../core/backups/volume-policy.ts'
+import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import { pathAt } from './directories.ts'
+import { backupsOf, lastGeneration, type Survey } from './survey.ts'
+import type { Fault } from '../work.ts'
+
+/** How long a first backup or a copy may take before the volume counts as unprotected. */
+const graceSeconds = 900
+
+interface Situation {
+  readonly survey: Survey
+  readonly volumes: readonly LocalVolume[]
+  /** Seconds since 1970. */
+  readonly now: number
+  /** Whether the site has no other node and no off-site target. */
+  readonly isAlone: boolean
+}
+
+/** Adds what the nodes report to the cluster's list. */
+export function presentVolumes(items: readonly VolumeItem[], situation: Situation): readonly VolumeItem[] {
+  const { survey, volumes } = situation
+  const backups = Map.groupBy(backupsOf(survey.copies), ({ volume }) => volume)
+  const listed = items.map((item): VolumeItem => {
+    const volume = volumes.find(({ name, path }) => name === item.name && path === item.path)
+    if (!volume?.shape) return { ...item, protection: 'unsupported' }
+    const found = survey.directories.find(
+      ({ path, peer, stage }) => path === item.path && peer.name === item.node && stage === 'live',
+    )
+    const own = backups.get(item.name) ?? []
+    const isOutdated =
+      item.state === 'available' && directoryOf(item.path).generation < lastGeneration(survey, item.name)
+    const responds = survey.nodes.some(({ name }) => name === item.node)
+    return {
+      ...item,
+      ...(isOutdated && { state: 'outdated' }),
+      ...(!responds && { isSilent: true }),
+      bytes: found?.bytes ?? own[0]?.bytes,
+      isFilling: found?.isFilling,
+      backup: lastBackup(own),
+      ...protectionOf(volume, own, found?.fault, situation),
+    }
+  })
+  const aside = survey.directories
+    .filter(({ stage }) => stage === 'aside')
+    .map(({ volume: name, claim, peer, path, bytes }): VolumeItem => ({
+      name,
+      claim,
+      node: peer.name,
+      path: pathAt('aside', path),
+      createdAt: 0,
+      state: 'set-aside',
+      bytes,
+    }))
+  return [...listed, ...aside]
+}
+
+function protectionOf(
+  { node, createdAt, annotations }: LocalVolume,
+  backups: readonly VolumeBackup[],
+  fault: Fault | undefined,
+  { now, isAlone }: Situation,
+): Pick<VolumeItem, 'protection' | 'problem' | 'remedy'> {
+  const { isOn, everySeconds, mistakes } = policyOf(annotations)
+  const unprotected = (problem: string, remedy = 'Run `muster volume backup` to see why.') =>
+    ({ protection: 'unprotected', problem, remedy }) as const
+  if (!isOn) return { protection: 'off' }
+  if (fault) return unprotected(fault.detail, fault.remedy)
+  if (mistakes.length > 0)
+    return unprotected(`its annotation ${mistakes[0]}`, 'Correct it. Until then, the default applies.')
+  const recent = backups.filter(({ takenAt }) => now - takenAt < 2 * everySeconds + graceSeconds)
+  if (recent.some(({ places }) => places.some((place) => place !== node))) return { protection: 'protected' }
+  if (recent.length > 0 && isAlone) return { protection: 'local' }
+  if (now - createdAt < graceSeconds) return { protection: 'pending' }
+  if (recent.length > 0)
+    return unprotected(
+      'no other reachable node has a recent backup',
+      'Bring the other nodes back. Each needs restic.',
+    )
+  return unprotected(backups.length === 0 ? 'it has no backup' : 'its backup is overdue')
+}

@@ -1,0 +1,260 @@
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { mkdir, open, readFile, rm, stat } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { z } from 'zod'
+import { repositoryFile } from '../../../../core/backups/volume-choice.ts'
+import { weekSeconds } from '../../../../core/backups/volume-policy.ts'
+import type { Crypto } from '../../../../core/model/crypto.ts'
+import type { NodeId } from '../../../../core/model/ids.ts'
+import { parseJson } from '../../../../core/model/json.ts'
+import { ahead } from '../../../../system/ahead.ts'
+import {
+  namesIn,
+  readIfThere,
+  replaceFile,
+  syncPath,
+  unlessMissing,
+  writeDurably,
+} from '../../../../system/files.ts'
+import { sha256 } from '../../../../system/sha256.ts'
+import {
+  type Catalog,
+  type CatalogContent,
+  readCatalog,
+  type RepositoryFile,
+  signCatalog,
+} from './catalog.ts'
+import { failure, faultOf } from '../work.ts'
+
+/** What a node remembers about its copy. Times are seconds that it has run. */
+export interface Notes {
+  /** The other nodes that know the password. Left out: this node adds no backups. */
+  readonly readers?: readonly NodeId[] | undefined
+  /** A suspect copy is read completely before its next use. A damaged one could not be repaired, and does not count. */
+  readonly isSuspect?: boolean
+  readonly isDamaged?: boolean
+  /** restic may have replaced files that the catalog names. */
+  readonly isPruning?: boolean
+  readonly prunedAt?: number
+  readonly checkedAt?: number
+  /** Since when its volume has been deleted, or backed up elsewhere. */
+  readonly unusedSince?: number | undefined
+  /** Since when the owner's catalogs have not named a file. */
+  readonly retired?: Readonly<Record<string, number>>
+}
+
+/** Where files come from: a peer, or an off-site target. */
+export type FileSource = (name: string) => AsyncIterable<Uint8Array>
+
+/** Each refers only to those before it. Files are added in this order, and deleted in reverse. */
+const layers = ['config', 'keys', 'data', 'index', 'snapshots', 'lists']
+const filesAtOnce = 3
+const fileList = z.array(z.tuple([z.string().regex(repositoryFile), z.int().min(0)]))
+
+/** A restic repository on this node's disk: its own, or a copy. Its catalog is written last, so what that names is there. */
+export class Repository {
+  readonly path: string
+  catalog: Catalog | undefined
+  notes: Notes = {}
+  bytes = 0
+
+  constructor(path: string) {
+    this.path = path
+  }
+
+  get id(): string {
+    return basename(this.path)
+  }
+
+  async load(crypto: Crypto): Promise<void> {
+    const read = async (name: string): Promise<string> => (await readIfThere(join(this.path, name))) ?? ''
+    this.catalog = readCatalog(await read('catalog.json'), crypto)
+    this.notes = parseJson(await read('notes.json')) ?? {}
+    await this.present()
+  }
+
+  async note(change: Notes): Promise<void> {
+    await writeDurably(join(this.path, 'notes.json'), JSON.stringify({ ...this.notes, ...change }), 0o600)
+    this.notes = { ...this.notes, ...change }
+  }
+
+  /** The files on the disk, with those that a killed restic has left. It updates `bytes`. */
+  async present(): Promise<readonly RepositoryFile[]> {
+    const found: RepositoryFile[] = []
+    const visit = async (name: string): Promise<void> => {
+      const status = await unlessMissing(stat(join(this.path, name)))
+      if (status?.isDirectory())
+        await Promise.all((await namesIn(join(this.path, name))).map((entry) => visit(`${name}/${entry}`)))
+      else if (status) found.push([name, status.size])
+    }
+    for (const layer of layers) await visit(layer)
+    this.bytes = bytesOf(found)
+    return found
+  }
+
+  /** The files that a catalog names, its list last. */
+  async listed({ list }: Catalog): Promise<readonly RepositoryFile[]> {
+    return [...readFileList(await readFile(join(this.path, list[0]))), list]
+  }
+
+  async isIntact(name: string, catalog: Catalog): Promise<boolean> {
+    const hash = createHash('sha256')
+    try {
+      for await (const part of createReadStream(join(this.path, name))) hash.update(part as Buffer)
+    } catch {
+      return false
+    }
+    return hash.digest('hex') === hashOf(name, catalog)
+  }
+
+  /** On the owner: signs what restic has written, and forgets all other snapshots. */
+  async publish(content: Omit<CatalogContent, 'serial' | 'list'>, crypto: Crypto): Promise<Catalog> {
+    const snapshots = new Set(content.snapshots.map(({ id }) => `snapshots/${id}`))
+    const files = (await this.present()).filter(
+      ([name]) => repositoryFile.test(name) && (snapshots.has(name) || !/^(snapshots|lists)/.test(name)),
+    )
+    const text = JSON.stringify(files)
+    const list = [`lists/${sha256(text)}`, text.length] as const
+    await writeDurably(join(this.path, list[0]), text, 0o400)
+    const catalog = signCatalog({ ...content, serial: (this.catalog?.serial ?? 0) + 1, list }, crypto)
+    await this.#adopt(catalog)
+    await this.removeUnlisted()
+    return catalog
+  }
+
+  /**
+   * Fetches what is missing of a catalog, and adopts it.
+   * @param isThorough also reads the files that are there
+   * @param reserve throws unless so many bytes may be written
+   */
+  async fill(
+    catalog: Catalog,
+    sources: readonly FileSource[],
+    {
+      isThorough,
+      reserve,
+      signal,
+    }: { isThorough: boolean; reserve: (bytes: number) => Promise<void>; signal: AbortSignal },
+  ): Promise<void> {
+    await rm(join(this.path, 'incoming'), { recursive: true, force: true })
+    const sizes = new Map(await this.present())
+    if (!(await this.isIntact(catalog.list[0], catalog))) {
+      await reserve(catalog.list[1])
+      await this.#fetch(catalog.list, catalog, sources, signal)
+    }
+    const missing: RepositoryFile[] = []
+    for (const [name, bytes] of (await this.listed(catalog)).slice(0, -1)) {
+      signal.throwIfAborted()
+      if (sizes.get(name) !== bytes || (isThorough && !(await this.isIntact(name, catalog))))
+        missing.push([name, bytes])
+    }
+    if (missing.length > 0) await reserve(bytesOf(missing))
+    const errors: unknown[] = []
+    const fetch = async (file: RepositoryFile): Promise<void> => {
+      if (errors.length > 0) return
+      // Pods and other copies take space meanwhile.
+      await reserve(file[1])
+        .then(() => this.#fetch(file, catalog, sources, signal))
+        .catch((error: unknown) => errors.push(error))
+    }
+    for (const layer of layers)
+      for await (const _ of ahead(filesAtOnce, fetch)(missing.filter(([name]) => name.startsWith(layer))));
+    if (errors.length > 0) throw errors[0]
+    if (isThorough || catalog.signed !== this.catalog?.signed) await this.#adopt(catalog)
+    if (isThorough) await this.note({ isSuspect: false, isDamaged: false })
+  }
+
+  /** On a holder: a file stays for a week after the owner has dropped it, so that an owner cannot erase its history quickly. */
+  async retire(clock: number): Promise<void> {
+    const unlisted = await this.#unlisted()
+    const since = (name: string): number => this.notes.retired?.[name] ?? clock
+    const isOver = (name: string): boolean => name.startsWith('lists') || clock - since(name) >= weekSeconds
+    await this.#remove(unlisted.filter(isOver))
+    if (unlisted.length > 0)
+      await this.note({
+        retired: Object.fromEntries(
+          unlisted.filter((name) => !isOver(name)).map((name) => [name, since(name)]),
+        ),
+      })
+  }
+
+  /** On the owner, while no restic runs. */
+  async removeUnlisted(): Promise<void> {
+    await this.#remove(await this.#unlisted())
+  }
+
+  async #unlisted(): Promise<readonly string[]> {
+    if (this.catalog === undefined || !(await this.isIntact(this.catalog.list[0], this.catalog))) return []
+    const listed = new Map(await this.listed(this.catalog))
+    return (await this.present()).flatMap(([name]) => (listed.has(name) ? [] : name))
+  }
+
+  async #remove(names: readonly string[]): Promise<void> {
+    for (const name of names.toReversed()) {
+      const path = join(this.path, name)
+      this.bytes -= (await stat(path)).size
+      await rm(path)
+      // An index that outlived its packs would make restic leave their data out of later backups.
+      if (name.startsWith('index')) await syncPath(dirname(path))
+    }
+  }
+
+  async #adopt(catalog: Catalog): Promise<void> {
+    await writeDurably(join(this.path, 'password.age'), Buffer.from(catalog.sealed, 'hex'), 0o600)
+    await writeDurably(join(this.path, 'catalog.json'), catalog.signed, 0o600)
+    this.catalog = catalog
+  }
+
+  async #fetch(
+    [name, bytes]: RepositoryFile,
+    catalog: Catalog,
+    sources: readonly FileSource[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const [path, temporary] = [join(this.path, name), join(this.path, 'incoming', basename(name))]
+    for (const each of [path, temporary]) await mkdir(dirname(each), { recursive: true, mode: 0o700 })
+    const write = async (source: FileSource): Promise<void> => {
+      await using file = await open(temporary, 'w', 0o600)
+      const hash = createHash('sha256')
+      let left = bytes
+      for await (const part of source(name)) {
+        if ((left -= part.length) < 0) break
+        hash.update(part)
+        await file.appendFile(part)
+      }
+      if (hash.digest('hex') !== hashOf(name, catalog)) throw new Error('its checksum is wrong')
+      await file.sync()
+    }
+    let reason: string | undefined
+    // Twice: a node with a busy disk reports a chunk as absent.
+    for (const source of [...sources, ...sources]) {
+      try {
+        await replaceFile(path, () => write(source), temporary)
+        this.bytes += bytes
+        return await syncPath(dirname(path))
+      } catch (error) {
+        signal.throwIfAborted()
+        reason ??= faultOf(error).detail
+      }
+    }
+    throw failure(
+      `${lacksFile} ${name.slice(0, 20)} in the backups of ${catalog.claim} (${reason ?? 'there is no other copy'})`,
+      'Bring back the other nodes that hold them, and retry. Plain restic reads what is left.',
+    )
+  }
+}
+
+export const lacksFile = 'found no intact copy of'
+
+export function readFileList(content: Buffer): readonly RepositoryFile[] {
+  return fileList.parse(JSON.parse(content.toString()))
+}
+
+export function hashOf(name: string, { config }: Catalog): string {
+  return name === 'config' ? config : basename(name)
+}
+
+function bytesOf(files: readonly RepositoryFile[]): number {
+  return files.reduce((sum, [, bytes]) => sum + bytes, 0)
+}

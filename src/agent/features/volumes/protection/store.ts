@@ -1,0 +1,102 @@
+import { mkdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { VolumeSettings } from '../../../../config/backup.ts'
+import { storeDirectory, type VolumeTools } from '../../../../core/model/volumes.ts'
+import { bytesText } from '../../../../core/status/phrases.ts'
+import { exists, namesIn } from '../../../../system/files.ts'
+import { JsonCache } from '../../../../system/json-cache.ts'
+import { machineMarks } from '../../../../system/machine-marks.ts'
+import type { Uses } from '../../../runtime/feature.ts'
+import { Repository } from './repository.ts'
+import { failure, spaceAt } from '../work.ts'
+
+export const repositoriesMax = 2_000
+const clockSavedEverySeconds = 600
+
+interface StoreInit extends Uses<'root' | 'crypto' | 'now'> {
+  readonly settings: VolumeSettings
+  readonly tools: Pick<VolumeTools, 'remove'>
+}
+
+/** This node's repositories, their share of the disk, and the clock by which they age. */
+export class RepositoryStore {
+  readonly path: string
+  readonly #init: StoreInit
+  readonly #all = new Map<string, Repository>()
+  readonly #savedClock: JsonCache<number>
+  #clockOffset = 0
+
+  constructor(init: StoreInit) {
+    this.#init = init
+    this.path = join(init.root, storeDirectory)
+    this.#savedClock = new JsonCache(join(this.path, 'clock.json'))
+  }
+
+  get all(): readonly Repository[] {
+    return [...this.#all.values()]
+  }
+
+  /** The seconds that this node has run. A restart sets it back by some minutes. */
+  get clock(): number {
+    return Math.floor(this.#init.now() / 1_000) + this.#clockOffset
+  }
+
+  async load(): Promise<void> {
+    await mkdir(this.path, { recursive: true, mode: 0o700 })
+    this.#clockOffset = ((await this.#savedClock.load()) ?? 0) - this.clock
+    for (const name of await namesIn(this.path)) {
+      if (/^[0-9a-f]{32}$/.test(name)) await this.ensure(name).load(this.#init.crypto)
+      else if (name.startsWith('scratch-')) await this.#init.tools.remove(join(this.path, name))
+    }
+  }
+
+  /** Saves the clock, and notices repositories that were deleted by hand. */
+  async tick(): Promise<void> {
+    await mkdir(this.path, { recursive: true, mode: 0o700 })
+    await this.#savedClock.save(this.clock - (this.clock % clockSavedEverySeconds))
+    for (const { id, path, catalog } of this.all) if (catalog && !(await exists(path))) this.#all.delete(id)
+  }
+
+  find(id: string): Repository | undefined {
+    return this.#all.get(id)
+  }
+
+  ensure(id: string): Repository {
+    if (!this.#all.has(id) && this.#all.size >= repositoriesMax)
+      throw failure('this node holds too many repositories')
+    const repository = this.#all.get(id) ?? new Repository(join(this.path, id))
+    this.#all.set(id, repository)
+    return repository
+  }
+
+  async delete({ id, path }: Repository): Promise<void> {
+    this.#all.delete(id)
+    await rm(join(path, 'catalog.json'), { force: true })
+    await this.#init.tools.remove(path)
+  }
+
+  /** The bytes that may be added. A move or a restore is `urgent`: it may exceed the share, but not fill the disk. */
+  async room(need: 'routine' | 'urgent'): Promise<number> {
+    const { keepFree, share } = this.#init.settings
+    const { total, spare } = await spaceAt(this.path, need === 'urgent' ? urgentFree(keepFree) : keepFree)
+    const used = this.all.reduce((sum, { bytes }) => sum + bytes, 0)
+    return need === 'urgent' ? spare : Math.min(spare, (total * share) / 100 - used)
+  }
+
+  async reserve(bytes: number, need: 'routine' | 'urgent'): Promise<void> {
+    const { root, settings } = this.#init
+    if (await exists(join(root, machineMarks.persistFailed)))
+      throw failure('/persist is not mounted', 'See `muster machine status`.')
+    const lack = bytes - (await this.room(need))
+    if (lack > 0)
+      throw failure(
+        `no room for volume backups, which may take ${settings.share}% of the disk and leave ${settings.keepFree}% free`,
+        `Free ${bytesText(lack)} or more, or change muster.volumes.disk_share and keep_free.`,
+      )
+  }
+}
+
+/** The percentage that even a restore leaves free. k3s evicts pods below 5. */
+export function urgentFree(keepFree: number): number {
+  return Math.min(keepFree, 10)
+}

@@ -1,0 +1,103 @@
+import type { VolumeBackup } from '../../../../api/volume-resources.ts'
+import type { NodeId } from '../../../../core/model/ids.ts'
+import { directoryOf, type VolumeDirectory } from '../../../../core/model/volumes.ts'
+import { timeout } from '../../../../system/time.ts'
+import { backupsIn, type Catalog, readCatalog, type Snapshot } from './catalog.ts'
+import type { Report } from './messages.ts'
+import type { Parts } from './parts.ts'
+import type { Peer } from './peers.ts'
+
+const surveyMs = 8_000
+
+/** A repository in one place. */
+export interface Copy {
+  readonly catalog: Catalog
+  /** The name of a node, or the kind of an off-site target. */
+  readonly place: string
+  readonly holder?: NodeId
+  readonly offsite?: Report['repositories'][number]['offsite']
+}
+
+export type FoundDirectory = Report['directories'][number] & VolumeDirectory & { readonly peer: Peer }
+
+/** What the reachable nodes have. It needs no quorum. */
+export interface Survey {
+  readonly nodes: readonly (Peer & { readonly spareBytes: number })[]
+  readonly directories: readonly FoundDirectory[]
+  readonly copies: readonly Copy[]
+}
+
+export class Surveyor {
+  readonly #parts: Parts
+  last: Survey | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  async take(): Promise<Survey> {
+    const asked = this.#parts.peers.all.filter(({ isConnected }) => isConnected)
+    const all = (await Promise.all(asked.map((peer) => this.#ask(peer).catch(() => [])))).flat()
+    this.last = {
+      nodes: all.flatMap(({ nodes }) => nodes),
+      directories: all.flatMap(({ directories }) => directories),
+      copies: all.flatMap(({ copies }) => copies),
+    }
+    return this.last
+  }
+
+  async #ask(peer: Peer): Promise<Survey> {
+    const { peers, time, crypto, store } = this.#parts
+    const work = { signal: timeout(time, surveyMs), report: () => undefined }
+    const { spareBytes, directories, repositories } = await peers.ask(peer.id, 'report', null, work)
+    const known = [...store.all, ...(this.last?.copies ?? [])].map(({ catalog }) => catalog)
+    const copies: Copy[] = []
+    for (const { id, serial, offsite } of repositories) {
+      const catalog =
+        known.find((one) => one?.id === id && one.serial === serial) ??
+        readCatalog(await peers.ask(peer.id, 'catalog', { id }, work).catch(() => ''), crypto)
+      if (catalog) copies.push({ catalog, place: peer.name, holder: peer.id, offsite })
+    }
+    return {
+      nodes: [{ ...peer, spareBytes }],
+      directories: directories.map((one) => ({ ...one, ...directoryOf(one.path), peer })),
+      copies,
+    }
+  }
+}
+
+export function backupOf(
+  { id: repository, claim, volume, node }: Catalog,
+  { id, takenAt, bytes, directory }: Snapshot,
+): VolumeBackup {
+  return { claim, volume, takenAt, bytes, node, places: [], repository, snapshot: id, directory }
+}
+
+/** The newest first. */
+export function backupsOf(copies: readonly Copy[]): readonly VolumeBackup[] {
+  const found = new Map<string, VolumeBackup>()
+  for (const { catalog, place, offsite = {} } of copies)
+    for (const snapshot of backupsIn(catalog)) {
+      const key = catalog.id + snapshot.id
+      const outside = Object.keys(offsite).filter((kind) => offsite[kind]! >= snapshot.takenAt)
+      const places = [...new Set([...(found.get(key)?.places ?? []), place, ...outside])].toSorted()
+      found.set(key, { ...backupOf(catalog, snapshot), places })
+    }
+  return [...found.values()].toSorted((a, b) => b.takenAt - a.takenAt)
+}
+
+/** The directories of a volume that pods may have written to, as disks and backups show. */
+export function servedDirectories(
+  { directories, copies }: Survey,
+  volume: string,
+): readonly VolumeDirectory[] {
+  const saved = copies.flatMap(({ catalog }) => (catalog.volume === volume ? catalog.snapshots : []))
+  return [
+    ...directories.filter((one) => one.volume === volume && one.stage !== 'staged' && one.stage !== 'trash'),
+    ...saved.map(({ directory }) => directoryOf(directory)),
+  ]
+}
+
+export function lastGeneration(survey: Survey, volume: string): number {
+  return Math.max(0, ...servedDirectories(survey, volume).map(({ generation }) => generation))
+}

@@ -1,0 +1,245 @@
+import { randomBytes } from 'node:crypto'
+import { readFile, rename } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { wrapFileKey } from '../../../../components/volumes.ts'
+import { policyOf, retained } from '../../../../core/backups/volume-policy.ts'
+import type { NodeId } from '../../../../core/model/ids.ts'
+import type { LocalVolume, OpenRepository, SnapshotJob, VolumeUser } from '../../../../core/model/volumes.ts'
+import { exists, syncPath } from '../../../../system/files.ts'
+import { sha256 } from '../../../../system/sha256.ts'
+import { backupsIn, repositoryId, type Snapshot } from './catalog.ts'
+import type { Copies } from './copies.ts'
+import { Hooks } from './hooks.ts'
+import type { Taken } from './messages.ts'
+import type { Parts } from './parts.ts'
+import { lacksFile, type Repository } from './repository.ts'
+import { failure, faultOf, watched, type Work } from '../work.ts'
+
+const roomCheckMs = 1_000
+
+/** `draft` and `final` are the two passes of a move: while the pods run, and of the directory that it holds. */
+export type Purpose = 'scheduled' | 'requested' | 'draft' | 'final'
+
+interface Pass {
+  readonly takenAt: number
+  readonly snapshots: readonly { readonly id: string; readonly bytes: number }[]
+}
+
+/** Writes this node's own repositories. It only ever reads a volume. Callers hold the locks of the volumes. */
+export class Taker {
+  readonly #parts: Parts
+  readonly #copies: Copies
+  readonly #hooks: Hooks
+  readonly #caughtUp: Promise<unknown>
+
+  constructor(parts: Parts, copies: Copies) {
+    this.#parts = parts
+    this.#copies = copies
+    this.#hooks = new Hooks(parts)
+    this.#caughtUp = Promise.allSettled([this.#hooks.catchUp()])
+  }
+
+  /** The repository that gets a volume's backups: one that exactly the current operator keys open, and only current nodes. */
+  current(volume: string): Repository | undefined {
+    const { store, self, peers } = this.#parts
+    return store.all.find(
+      ({ catalog, notes }) =>
+        catalog?.volume === volume &&
+        catalog.owner === self &&
+        catalog.operators.join() === peers.operators.join() &&
+        notes.readers?.every((id) => peers.find(id)),
+    )
+  }
+
+  async open({ path, catalog }: Repository): Promise<OpenRepository> {
+    return { path, password: await this.#parts.unseal(catalog!.sealed) }
+  }
+
+  /** Seals a password to another node. That is on the disk first, so that no later backup is readable once it is banned. */
+  async share(repository: Repository, reader: NodeId): Promise<string> {
+    const { readers } = repository.notes
+    if (readers?.includes(reader) === false) await repository.note({ readers: [...readers, reader] })
+    return wrapFileKey(Buffer.from((await this.open(repository)).password), reader)
+  }
+
+  /** Takes snapshots of these volumes, all of one moment. After a failure, the repositories are as they were. */
+  async take(volumes: readonly LocalVolume[], purpose: Purpose, work: Work): Promise<readonly Taken[]> {
+    const { store, tools, time, directories, signal: stopped } = this.#parts
+    const need = purpose === 'draft' || purpose === 'final' ? 'urgent' : 'routine'
+    const repositories: Repository[] = []
+    const jobs: SnapshotJob[] = []
+    work.report(`backing up ${volumes.map(({ claim }) => claim).join(', ')}`)
+    await this.#caughtUp
+    await store.reserve(0, need)
+    for (const volume of volumes) {
+      const directory = directories.onDisk(purpose === 'final' ? 'held' : 'live', volume.path)
+      if (!(await exists(directory))) throw failure(`the data of ${volume.claim} is not on this disk`)
+      const repository = (await this.#usable(volume.name, work)) ?? (await this.#create(volume, work))
+      const last = repository.catalog!.snapshots.at(-1)
+      // Operators name a backup by its second.
+      if (last?.kind !== 'transit' && last?.takenAt === this.#second())
+        await time.sleep(1_000 - (time.wallMs() % 1_000))
+      repositories.push(repository)
+      jobs.push({ repository: await this.open(repository), directory, parent: last?.id })
+    }
+    const checkRoom = async (): Promise<void> => {
+      for (const repository of repositories) await repository.present()
+      await store.reserve(0, need)
+    }
+    try {
+      const pass = await watched({ time, everyMs: roomCheckMs, signal: work.signal }, checkRoom, (signal) =>
+        this.#snapshot(volumes, jobs, purpose, signal),
+      )
+      const taken: Taken[] = []
+      for (const [at, volume] of volumes.entries()) {
+        const { id, bytes } = pass.snapshots[at]!
+        const isBackup = purpose !== 'draft' && policyOf(volume.annotations).isOn
+        const catalog = await this.#publish(repositories[at]!, {
+          id,
+          // The holes of sparse files need no room in a restore.
+          bytes: Math.min(bytes, (await tools.sizeOf(jobs[at]!.directory)) || bytes),
+          takenAt: pass.takenAt,
+          clock: store.clock,
+          directory: basename(volume.path),
+          kind: isBackup ? (purpose === 'scheduled' ? purpose : 'requested') : 'transit',
+        })
+        taken.push({ catalog, snapshot: id })
+      }
+      return taken
+    } catch (error) {
+      for (const repository of repositories)
+        await tools.idle(repository.path, stopped).then(() => repository.removeUnlisted())
+      throw error
+    }
+  }
+
+  /** Forgets the backups that have expired, and frees their space. */
+  async prune(repository: Repository, { signal }: Work): Promise<void> {
+    const { tools, store } = this.#parts
+    await tools.idle(repository.path, signal)
+    await this.#publish(repository)
+    await repository.note({ isPruning: true })
+    await tools.prune(await this.open(repository), (await store.room('urgent')) / 2, signal)
+    await this.#publish(repository)
+    await repository.note({ isPruning: false, prunedAt: store.clock })
+  }
+
+  /** Keeps a damaged repository for what it still has. The next backup begins a new one. */
+  async abandon(repository: Repository, error: unknown): Promise<void> {
+    await repository.note({ readers: undefined, isDamaged: true, isPruning: false })
+    this.#parts.logger.warn(
+      { reason: 'VolumeBackupDamaged' },
+      `its copy of the backups of ${repository.catalog?.claim} is damaged: ${faultOf(error).detail}`,
+    )
+  }
+
+  /** restic trusts its index, and would leave out of a new backup what a missing file had. */
+  async #usable(volume: string, work: Work): Promise<Repository | undefined> {
+    const repository = this.current(volume)
+    if (repository === undefined) return undefined
+    const { isPruning } = repository.notes
+    try {
+      await (isPruning
+        ? this.prune(repository, work)
+        : this.#copies.complete(repository.catalog!, work, { need: 'urgent' }))
+      return repository
+    } catch (error) {
+      if (work.signal.aborted || !(isPruning || faultOf(error).detail.includes(lacksFile))) throw error
+      await this.abandon(repository, error)
+      return undefined
+    }
+  }
+
+  async #create({ name: volume, claim, shape }: LocalVolume, { signal }: Work): Promise<Repository> {
+    const { store, tools, peers, self, crypto } = this.#parts
+    const { operators } = peers
+    for (const old of store.all)
+      if (old.catalog?.volume === volume && old.notes.readers) await old.note({ readers: undefined })
+    // With the claim in it, an operator's computer knows which password it passes on.
+    const password = `${claim}:${randomBytes(32).toString('hex')}`
+    const path = join(store.path, `scratch-${volume}`)
+    await tools.remove(path)
+    await tools.create({ path, password }, signal)
+    const sealed = await wrapFileKey(Buffer.from(password), self, operators)
+    const origin = {
+      owner: self,
+      volume,
+      claim,
+      sealed,
+      operators,
+      config: sha256(await readFile(join(path, 'config'))),
+    }
+    await rename(path, join(store.path, repositoryId(origin)))
+    await syncPath(store.path)
+    const repository = store.ensure(repositoryId(origin))
+    await repository.publish({ ...origin, node: peers.nameOf(self), shape: shape!, snapshots: [] }, crypto)
+    await repository.note({ readers: [], prunedAt: store.clock })
+    return repository
+  }
+
+  async #publish(repository: Repository, added?: Snapshot): Promise<string> {
+    const { store, crypto } = this.#parts
+    const before = repository.catalog!
+    const all = [...before.snapshots, ...(added ? [added] : [])]
+    const kept = retained(backupsIn({ snapshots: all }), store.clock)
+    const snapshots = all.filter((one) => kept.includes(one) || one === all.at(-1))
+    return (await repository.publish({ ...before, snapshots }, crypto)).signed
+  }
+
+  /** A first pass reads while the pods run. The second, while they are frozen, reads only the files that changed since. */
+  async #snapshot(
+    volumes: readonly LocalVolume[],
+    jobs: readonly SnapshotJob[],
+    purpose: Purpose,
+    signal: AbortSignal,
+  ): Promise<Pass> {
+    const { tools, logger, time } = this.#parts
+    const policies = volumes.map(({ annotations }) => policyOf(annotations))
+    const paused = volumes.filter((_, at) => policies[at]!.pauseSeconds > 0)
+    const seconds = Math.max(...policies.map(({ pauseSeconds }) => pauseSeconds))
+    const claims = volumes.map(({ claim }) => claim).join(', ')
+    const usersOf = async (some: readonly LocalVolume[]): Promise<readonly VolumeUser[]> =>
+      (await tools.users()).filter((user) => some.some(({ name }) => user.volumes.includes(name)))
+    const pass = async (
+      some: readonly SnapshotJob[],
+      users: readonly VolumeUser[],
+      isDraft = false,
+    ): Promise<Pass> => {
+      const takenAt = this.#second()
+      const snapshots = await tools.snapshot(some, {
+        signal,
+        isDraft,
+        ...(users.length > 0 && { pause: { users, seconds } }),
+      })
+      if (snapshots !== 'too-slow') return { takenAt, snapshots }
+      throw failure(
+        `the files of ${claims} are too many, or those that change too large, for a pause of ${seconds} s`,
+        'Allow more with the annotation muster/backup-pause, or set that to 0s and write a dump in muster/backup-pre.',
+      )
+    }
+    if (purpose === 'draft') return pass(jobs, [], true)
+    const needsDraft = (await usersOf(paused)).length > 0
+    const next: SnapshotJob[] = []
+    for (const [at, job] of jobs.entries()) {
+      const parent = needsDraft ? (await pass([job], [], true)).snapshots[0]!.id : job.parent
+      next.push({ ...job, parent: policies[at]!.rereads ? undefined : parent })
+    }
+    return this.#hooks.around(volumes, await usersOf(volumes), async () => {
+      const users = await usersOf(paused)
+      const startedAt = time.now()
+      const result = await pass(next, users)
+      if (users.length > 0)
+        logger.info(
+          { reason: 'VolumePaused' },
+          `paused the pods of ${claims} for ${time.now() - startedAt} ms`,
+        )
+      if ((await usersOf(paused)).some(({ uid }) => !users.some((user) => user.uid === uid)))
+        throw failure(`a pod of ${claims} started during its backup`, 'Retry.')
+      return result
+    })
+  }
+
+  #second(): number {
+    return Math.floor(this.#parts.time.wallMs() / 1_000)
+  }
+}

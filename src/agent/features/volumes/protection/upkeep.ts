@@ -1,0 +1,121 @@
+import { join } from 'node:path'
+import { daySeconds, hourSeconds, monthSeconds, weekSeconds } from '../../../../core/backups/volume-policy.ts'
+import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import { backupsIn, type Catalog } from './catalog.ts'
+import type { Copies } from './copies.ts'
+import type { Parts } from './parts.ts'
+import type { Repository } from './repository.ts'
+import type { Survey } from './survey.ts'
+import type { Taker } from './taker.ts'
+import type { Work } from '../work.ts'
+
+type UpkeepParts = Parts & { readonly taker: Taker; readonly copies: Copies }
+
+/** Verifies, prunes and expires this node's repositories, as each is due. Throws the last failure. */
+export async function keepUp(parts: UpkeepParts, survey: Survey, work: Work): Promise<void> {
+  const { store, locks, inventory } = parts
+  const volumes = await inventory.current()
+  const errors: unknown[] = []
+  for (const repository of store.all)
+    await locks
+      .hold([repository.catalog?.volume ?? ''], work.signal, async () => {
+        if (volumes && (await expire(parts, repository, volumes, survey))) return
+        if (repository.catalog) await maintain(parts, repository, repository.catalog, work)
+      })
+      .catch((error: unknown) => errors.push(error))
+  if (errors.length > 0) throw errors.at(-1)
+}
+
+/** Whether its volume is deleted, or has later backups in another repository. Those of a stranded volume stay. */
+export function isSuperseded(
+  catalog: Catalog,
+  volumes: readonly LocalVolume[],
+  { nodes, copies }: Survey,
+): boolean {
+  const volume = volumes.find(({ name }) => name === catalog.volume)
+  if (volume === undefined) return true
+  const owner = nodes.find(({ name }) => name === volume.node)?.id
+  const last = backupsIn(catalog).at(-1)
+  return copies.some(({ catalog: other, holder }) => {
+    const heir = backupsIn(other).at(-1)
+    return (
+      other.owner === owner &&
+      other.id !== catalog.id &&
+      (holder !== owner || nodes.length === 1) &&
+      heir?.directory === directoryOf(volume.path).name &&
+      heir.takenAt > (last?.takenAt ?? 0)
+    )
+  })
+}
+
+async function expire(
+  { store, logger }: Parts,
+  repository: Repository,
+  volumes: readonly LocalVolume[],
+  survey: Survey,
+): Promise<boolean> {
+  const { catalog, notes } = repository
+  // One whose catalog is unreadable may still have backups.
+  const isTransit = catalog !== undefined && backupsIn(catalog).length === 0
+  const isUnused = catalog === undefined || isTransit || isSuperseded(catalog, volumes, survey)
+  const unusedSince = isUnused ? (notes.unusedSince ?? store.clock) : undefined
+  if (unusedSince !== notes.unusedSince) await repository.note({ unusedSince })
+  if (unusedSince === undefined || store.clock - unusedSince < (isTransit ? weekSeconds : monthSeconds))
+    return false
+  await store.delete(repository)
+  logger.info(
+    { reason: 'VolumeBackupsExpired' },
+    `deleted the unused repository ${repository.id} of ${catalog?.claim ?? 'a volume'}`,
+  )
+  return true
+}
+
+async function maintain(
+  parts: UpkeepParts,
+  repository: Repository,
+  catalog: Catalog,
+  work: Work,
+): Promise<void> {
+  const { store, taker, copies } = parts
+  const { checkedAt, prunedAt = 0, isPruning, isSuspect } = repository.notes
+  const isCurrent = taker.current(catalog.volume) === repository
+  if (isPruning) return taker.prune(repository, work)
+  // The first check is after an hour.
+  if (checkedAt === undefined) return repository.note({ checkedAt: store.clock - weekSeconds + hourSeconds })
+  const isCheckDue = isSuspect === true || store.clock - checkedAt >= weekSeconds
+  const isPruneDue = isCurrent && store.clock - prunedAt >= daySeconds
+  if (!isCheckDue && !isPruneDue) return
+  try {
+    await copies.complete(catalog, work, { need: 'urgent', isThorough: isCheckDue })
+    if (isCheckDue && isCurrent) await restoreOnTrial(parts, repository, catalog, work)
+  } catch (error) {
+    work.signal.throwIfAborted()
+    await taker.abandon(repository, error)
+  }
+  if (isCheckDue) await repository.note({ checkedAt: store.clock, isSuspect: false })
+  if (isPruneDue && !repository.notes.isDamaged) await taker.prune(repository, work)
+}
+
+/** Decrypts all backups. If there is room, it also restores the last one. */
+async function restoreOnTrial(
+  { store, tools, taker, logger }: UpkeepParts,
+  repository: Repository,
+  catalog: Catalog,
+  { signal }: Work,
+): Promise<void> {
+  const last = backupsIn(catalog).at(-1)
+  if (last === undefined) return
+  const open = await taker.open(repository)
+  await tools.check(open, signal)
+  const hasRoom = last.bytes < (await store.room('routine'))
+  const target = join(store.path, 'scratch-trial')
+  try {
+    if (hasRoom) await tools.restore(open, { snapshot: last.id, target }, signal)
+  } finally {
+    await tools.remove(target)
+  }
+  logger.info(
+    { reason: 'VolumeTrialPassed' },
+    `the ${hasRoom ? 'trial restore' : 'check of the backups'} of ${catalog.claim} passed`,
+  )
+}

@@ -1,0 +1,99 @@
+import type { ErrorResource, Resource } from './resources.ts'
+
+/** One backup of a volume. */
+export interface VolumeBackup {
+  readonly claim: string
+  readonly volume: string
+  /** Seconds since 1970. It has everything that was written before. */
+  readonly takenAt: number
+  readonly bytes: number
+  /** The node that took it. */
+  readonly node: string
+  /** The reachable nodes that have it, and `directory` or `s3` for off-site copies. */
+  readonly places: readonly string[]
+  /** restic's repository and snapshot, and the one directory in that. */
+  readonly repository: string
+  readonly snapshot: string
+  readonly directory: string
+}
+
+/** The backups that reachable nodes hold, the newest first. */
+export interface VolumeBackupList extends Resource<'VolumeBackupList'> {
+  readonly items: readonly VolumeBackup[]
+}
+
+/** Volumes, by their claims as `namespace/name` or by a namespace. With neither, all that are backed up. */
+export interface VolumeSelection {
+  readonly claims?: readonly string[] | undefined
+  readonly namespace?: string | undefined
+}
+
+/** What an operator asks for. `recover` finds the current data of volumes after etcd was restored. */
+export interface VolumeIntent {
+  readonly action: 'move' | 'restore' | 'recover'
+  readonly claims: readonly string[]
+  /** The name of a node. */
+  readonly to?: string | undefined
+  /** The last backup up to this second. */
+  readonly at?: number | undefined
+  readonly newClaim?: string | undefined
+  /** A key that may read the off-site bucket. */
+  readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined
+}
+
+/** What would happen to one volume. */
+export interface VolumeChange {
+  readonly claim: string
+  /** Its node; empty for a new claim. */
+  readonly from: string
+  /** That node does not respond, and its pods are deleted by force. */
+  readonly isForced: boolean
+  /** Set if the data comes from a backup, so that later writes are not in it. */
+  readonly backup?: VolumeBackup | undefined
+  /** The password of that backup as an age file in hex, if only an operator key can open it. */
+  readonly sealed?: string | undefined
+}
+
+/** How a server would fulfil an intent. Without changes, there is nothing to do. */
+export interface VolumeProposal {
+  /** Stands for the changes, the cluster and its last operation, so that a signed request is valid once. */
+  readonly digest: string
+  readonly to: string
+  readonly toId: string
+  readonly changes: readonly VolumeChange[]
+  /** The id of an operation that is already doing this. */
+  readonly running?: string | undefined
+}
+
+/** A request about volumes that an operator key signs. */
+export type VolumeCommand =
+  | {
+      readonly kind: 'start'
+      readonly id: string
+      readonly intent: VolumeIntent
+      readonly digest: string
+      /** Passwords by repository, sealed to the target. */
+      readonly passwords: Readonly<Record<string, string>>
+    }
+  | { readonly kind: 'cancel'; readonly id: string }
+  | { readonly kind: 'discard'; readonly node: string; readonly path: string }
+
+/** A `VolumeCommand` as JSON, with the operator key and its signature in hex. */
+export interface SignedVolumeCommand {
+  readonly text: string
+  readonly signer: string
+  readonly signature: string
+}
+
+/** The id of a move or a restore, or of a repository. */
+export interface VolumeQuery {
+  readonly id: string
+}
+
+/** A line of a long request about volumes. `Data` continues the file of that name, in base64. */
+export type VolumeEvent<Result = null> =
+  | { readonly kind: 'Waiting'; readonly message: string }
+  | { readonly kind: 'Data'; readonly name: string; readonly data: string }
+  | { readonly kind: 'Done'; readonly result: Result }
+  | { readonly kind: 'Heartbeat' }
+  | ErrorResource

@@ -1,0 +1,357 @@
+import { randomBytes } from 'node:crypto'
+import { appendFile, mkdir, mkdtempDisposable, readFile, rename } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import type { RequestOf, ResponseOf, StreamRoute } from '../api/routes.ts'
+import type { VolumeItem } from '../api/site-resources.ts'
+import type {
+  VolumeBackup,
+  VolumeBackupList,
+  VolumeChange,
+  VolumeCommand,
+  VolumeEvent,
+  VolumeIntent,
+  VolumeProposal,
+  VolumeSelection,
+} from '../api/volume-resources.ts'
+import { parseOperatorKey, runProgram, unwrapFileKey, wrapFileKey } from '../components/backup-reading.ts'
+import { signRequest } from '../components/keys.ts'
+import { lastBackup, repositoryFile } from '../core/backups/volume-choice.ts'
+import { directoryPattern } from '../core/model/volumes.ts'
+import { bytesText, formatAge } from '../core/status/phrases.ts'
+import { hasCode, messageOf, MusterError, usage } from '../errors/index.ts'
+import { exists } from '../system/files.ts'
+import { explainOldAgent, linesOf, unreachable } from './backups.ts'
+import { readOperatorKey } from './operator.ts'
+import { reviewText } from './recovery/review.ts'
+import { namedNode } from './review.ts'
+import type { Session } from './session.ts'
+import type { VolumeOptions, VolumeResult } from './types.ts'
+import { readVolumes } from './volumes.ts'
+
+// Saves, restores and moves the data of volumes. Passwords are opened on this computer, and sealed to one node.
+
+type VolumeRoute = Extract<StreamRoute, `${string} /v1/volumes/${string}`>
+type ResultOf<R extends VolumeRoute> =
+  Extract<ResponseOf<R>, { kind: 'Done' }> extends { result: infer Result } ? Result : never
+
+/** After a restore, a worker has its list once it has rejoined. */
+const listMs = 180_000
+const resticMs = 24 * 3_600_000
+
+export async function listVolumeBackups(session: Session, word?: string): Promise<VolumeBackupList> {
+  const list = await session.call('GET /v1/volumes/backups').catch(explain)
+  if (word === undefined) return list
+  const [wanted] = await claimsOf(session, [word])
+  return { ...list, items: list.items.filter(({ claim }) => claim === wanted) }
+}
+
+export async function backUpVolumes(
+  session: Session,
+  { claims = [], namespace }: VolumeSelection,
+): Promise<readonly VolumeBackup[]> {
+  return request(session, 'POST /v1/volumes/backups', {
+    claims: await claimsOf(session, claims, namespace),
+    namespace,
+  })
+}
+
+/** Has a server propose how, asks if that would drop any writes, signs, and waits for the end. */
+export async function changeVolumes(
+  session: Session,
+  action: VolumeIntent['action'],
+  words: readonly string[],
+  options: VolumeOptions,
+): Promise<VolumeResult> {
+  const { to, at, credentials } = options
+  const claims = await claimsOf(session, words)
+  const [newClaim] = await claimsOf(
+    session,
+    options.newClaim === undefined ? [] : [options.newClaim],
+    claims[0]?.split('/')[0],
+  )
+  const intent = { action, claims, to, at: at && secondsOf(at), newClaim, credentials }
+  const proposal = await request(session, 'POST /v1/volumes/proposal', intent)
+  const { changes, digest, running, toId } = proposal
+  const result = {
+    node: proposal.to,
+    changes: changes.map(({ claim, backup }) => ({ claim, takenAt: backup?.takenAt })),
+  }
+  if (options.cancel === true) {
+    if (running === undefined) throw failed('there is nothing to cancel', 'See `muster volume list`.')
+    await submit(session, { kind: 'cancel', id: running })
+    return result
+  }
+  if (running === undefined && changes.length === 0) return result
+  const id = running ?? randomBytes(16).toString('hex')
+  if (running === undefined) {
+    const passwords: Record<string, string> = {}
+    for (const { backup, sealed } of changes)
+      if (backup && sealed)
+        passwords[backup.repository] = await wrapFileKey(
+          await openPassword(session, backup.claim, sealed, options),
+          toId,
+        )
+    await review(session, proposal)
+    const times = changes.flatMap(({ backup }) => backup?.takenAt ?? [])
+    const pinned = {
+      ...intent,
+      to: to ?? proposal.to,
+      at: intent.at ?? (times.length > 0 ? Math.max(...times) : undefined),
+    }
+    await submit(session, { kind: 'start', id, intent: pinned, digest, passwords })
+  }
+  await request(session, 'GET /v1/volumes/operation', { id })
+  return result
+}
+
+/** After etcd was restored: gives every volume its current data. One that fails is a warning, and its pods wait. */
+export async function recoverVolumes(
+  session: Session,
+  lost: readonly string[],
+  { credentials, backupKey }: VolumeOptions,
+): Promise<void> {
+  const list = await session.poll(
+    () => readVolumes(session),
+    (one) => one?.hasBackups !== true || one.source === 'cluster',
+    listMs,
+  )
+  if (list?.hasBackups !== true) return
+  if (list.source !== 'cluster')
+    session.warn('volumes-unknown', 'this node cannot list the volumes yet: check `muster volume list`')
+  for (const { claim, node, state, protection, isSilent } of list.items) {
+    if (protection === 'unsupported' || state === 'set-aside' || state === 'orphaned' || claim === '')
+      continue
+    try {
+      if (isSilent && (state === 'available' || state === 'unreachable') && !lost.includes(node))
+        throw new Error(`${node} is unreachable, and may return.`)
+      const result = await changeVolumes(session, 'recover', [claim], { credentials, backupKey })
+      if (result.node !== '') session.emit({ type: 'recovering', message: resultText(result) })
+    } catch (error) {
+      session.signal.throwIfAborted()
+      const hint = hasCode(error, 'ERR_VOLUME') ? ` ${(error as MusterError).hint}` : ''
+      session.warn(
+        'volumes-stranded',
+        `the volume ${claim} is not back, so its pods wait; \`muster volume move ${claim}\` retries. ${messageOf(error)}${hint}`,
+      )
+    }
+  }
+}
+
+export async function discardVolume(
+  session: Session,
+  word: string,
+  node: string | undefined,
+): Promise<readonly VolumeItem[]> {
+  const [claim] = await claimsOf(session, [word])
+  const { items } = await session.call('GET /v1/volumes').catch(explain)
+  const aside = items.filter(
+    (one) => one.state === 'set-aside' && one.claim === claim && one.node === (node ?? one.node),
+  )
+  if (aside.length === 0) return []
+  const lines = aside.map((one) => ['Delete', `${one.path} on ${one.node}, permanently`] as const)
+  await session.confirm({ action: 'volume', nodes: [], addresses: [], settings: {}, text: reviewText(lines) })
+  for (const one of aside) await submit(session, { kind: 'discard', node: one.node, path: one.path })
+  return aside
+}
+
+/** Restores a backup into a new directory on this computer, with its restic. */
+export async function saveVolume(
+  session: Session,
+  word: string,
+  path: string,
+  options: VolumeOptions,
+): Promise<VolumeBackup> {
+  const { signal } = session
+  if (await exists(path)) throw usage(`${path} exists: choose another name`)
+  await runProgram(['restic', 'version']).catch(() => {
+    throw failed('restic is not installed on this computer', 'Install it, and run the command again.')
+  })
+  const backup = lastBackup(
+    (await listVolumeBackups(session, word)).items,
+    options.at && secondsOf(options.at),
+  )
+  if (backup === undefined)
+    throw failed(`found no such backup of ${word}`, `See \`muster volume list ${word}\`.`)
+  const invalid = failed('the node sent an invalid name', 'Ask another node.')
+  if (!directoryPattern.test(backup.directory) || !/^[0-9a-f]{64}$/.test(backup.snapshot)) throw invalid
+  await mkdir(dirname(resolve(path)), { recursive: true })
+  await using work = await mkdtempDisposable(`${resolve(path)}.part-`)
+  const [repository, files] = [join(work.path, 'repository'), join(work.path, 'files')]
+  let password: string | undefined
+  session.emit({ type: 'backup-progress', message: `downloading the backups of ${backup.claim}` })
+  await request(session, 'GET /v1/volumes/download', { id: backup.repository }, async (name, data) => {
+    if (name !== 'password.age') {
+      if (!repositoryFile.test(name)) throw invalid
+      password ??= String(
+        await openPassword(
+          session,
+          backup.claim,
+          await readFile(join(repository, 'password.age'), 'hex'),
+          options,
+        ),
+      )
+    }
+    await mkdir(dirname(join(repository, name)), { recursive: true })
+    await appendFile(join(repository, name), data, 'base64')
+  })
+  const environment = {
+    RESTIC_PASSWORD: password ?? '',
+    RESTIC_PASSWORD_FILE: '',
+    RESTIC_PASSWORD_COMMAND: '',
+    RESTIC_REPOSITORY_FILE: '',
+  }
+  const command = [
+    'restic',
+    '--repo',
+    repository,
+    '--no-cache',
+    '--no-lock',
+    'restore',
+    backup.snapshot,
+    '--target',
+    files,
+  ]
+  const { exitCode, stderr } = await runProgram(command, { environment, signal, timeoutMs: resticMs })
+  if (exitCode !== 0)
+    throw failed(
+      `restic failed: ${stderr.split('\n')[0]}`,
+      'Choose a directory on another disk, or another backup.',
+    )
+  await rename(join(files, backup.directory), path)
+  return backup
+}
+
+export function resultText({ node, changes }: VolumeResult): string {
+  if (changes.length === 0) return node === '' ? 'The volume is already there.' : `The volume is on ${node}.`
+  return changes
+    .map(
+      ({ claim, takenAt }) =>
+        `${claim} is on ${node}, with ${takenAt === undefined ? 'all its data' : `its data as of ${dateText(takenAt)}`}.`,
+    )
+    .join('\n')
+}
+
+export function dateText(seconds: number): string {
+  return new Date(seconds * 1_000).toISOString().replace('.000', '')
+}
+
+async function review(session: Session, { changes, to, toId }: VolumeProposal): Promise<void> {
+  // A new claim replaces nothing. But the operator sees every password that leaves this computer.
+  if (!changes.some(({ backup, from, sealed }) => backup && (from !== '' || sealed))) return
+  const describe = ({ claim, backup }: VolumeChange): string => {
+    if (backup === undefined) return `${claim} moves with all its data.`
+    const { takenAt, bytes, node } = backup
+    const age = formatAge(Math.max(0, Date.now() - takenAt * 1_000))
+    return `${claim} gets the backup${backup.claim === claim ? '' : ` of ${backup.claim}`} that ${node} took at ${dateText(takenAt)} (${age} ago, ${bytesText(bytes)}). Later writes are not in it.`
+  }
+  const silent = changes.find(({ isForced }) => isForced)?.from
+  const text = reviewText([
+    ...changes.map((change) => ['Volume', describe(change)] as const),
+    ['Node', `${to} (${toId})`],
+    silent !== undefined && [
+      'Unreachable',
+      `${silent}. Make sure that it is off, or the application runs twice. If it returns, its data is set aside.`,
+    ],
+    silent === undefined &&
+      changes.some(({ from }) => from !== '') && [
+        'Replaced',
+        'The pods restart. Any current data is set aside until `muster volume discard`.',
+      ],
+  ])
+  await session.confirm({ action: 'volume', nodes: [namedNode(to, toId)], addresses: [], settings: {}, text })
+}
+
+async function openPassword(
+  session: Session,
+  claim: string,
+  sealed: string,
+  { backupKey }: VolumeOptions,
+): Promise<Buffer> {
+  for (const path of new Set([undefined, backupKey])) {
+    const file = await session.key(path)
+    const { privateKeyText } = await file.open([(await readOperatorKey(file.path)).publicKey])
+    const password = Buffer.from((await unwrapFileKey(sealed, parseOperatorKey(privateKeyText).seed)) ?? [])
+    // A node must not have this key open anything but what the operator sees.
+    if (password.toString().startsWith(`${claim}:`)) return password
+  }
+  throw failed(
+    `this key does not open the backup of ${claim}`,
+    'Pass an operator key of that time with --backup-key FILE.',
+  )
+}
+
+async function submit(session: Session, command: VolumeCommand): Promise<void> {
+  const { privateKeyText } = await (
+    await session.key()
+  ).open((await session.call('GET /v1/access')).operators)
+  const text = JSON.stringify(command)
+  const { signer, signature } = signRequest(privateKeyText, { text }, 'muster/volume-command/1')
+  await request(session, 'POST /v1/volumes/command', {
+    text,
+    signer,
+    signature: Buffer.from(signature).toString('hex'),
+  })
+}
+
+/** A name without a namespace is enough if only one claim has it. */
+async function claimsOf(
+  session: Session,
+  words: readonly string[],
+  namespace?: string,
+): Promise<readonly string[]> {
+  const named = words.map((word) =>
+    word.includes('/') || namespace === undefined ? word : `${namespace}/${word}`,
+  )
+  if (named.every((word) => word.includes('/'))) return named
+  const known = [
+    ...(await session.call('GET /v1/volumes').catch(explain)).items,
+    ...(await listVolumeBackups(session)).items,
+  ]
+  return named.map((word) => {
+    const found = word.includes('/')
+      ? [word]
+      : [...new Set(known.flatMap(({ claim }) => (claim.endsWith(`/${word}`) ? claim : [])))]
+    if (found.length === 1) return found[0]!
+    throw usage(
+      found.length === 0
+        ? `unknown claim ${word}: see \`muster volume list\``
+        : `${word} is ambiguous: use one of ${found.join(', ')}`,
+    )
+  })
+}
+
+async function request<R extends VolumeRoute>(
+  session: Session,
+  route: R,
+  body: RequestOf<R>,
+  onData?: (name: string, data: string) => Promise<void>,
+): Promise<ResultOf<R>> {
+  try {
+    for await (const line of linesOf(session, route, body) as AsyncIterable<VolumeEvent<ResultOf<R>>>) {
+      if (line.kind === 'Done') return line.result
+      if (line.kind === 'Waiting') session.emit({ type: 'backup-progress', message: line.message })
+      if (line.kind === 'Data') await onData?.(line.name, line.data)
+    }
+  } catch (error) {
+    explain(error)
+  }
+  throw unreachable(session)
+}
+
+function explain(error: unknown): never {
+  try {
+    explainOldAgent(error)
+  } catch (cause) {
+    throw hasCode(cause, 'ERR_BACKUP_UNSUPPORTED')
+      ? failed('this node runs muster 0.3.0 or older', 'Upgrade it first.')
+      : cause
+  }
+}
+
+function secondsOf(date: Date): number {
+  return Math.floor(date.getTime() / 1_000)
+}
+
+function failed(detail: string, remedy: string): MusterError {
+  return new MusterError('ERR_VOLUME', { detail, remedy })
+}

@@ -1,0 +1,128 @@
+// Local volumes: how their directories are named, and the ports through which the agent saves and moves them.
+
+export const defaultStorage = '/var/lib/rancher/k3s/storage'
+/** The restic repositories of a node. */
+export const storeDirectory = '/var/lib/rancher/muster/volumes'
+
+/** A volume that moves names this node, which does not exist, so that its pods are scheduled nowhere. */
+export const nowhere = 'moving.muster.invalid'
+
+/** local-path names volume, namespace and claim. Each move or restore adds a generation and its own id. */
+export const directoryPattern: RegExp =
+  /^(pvc-[0-9a-f-]{36})_([a-z0-9-]+)_([a-z0-9.-]+)(?:_(\d{1,9})-[0-9a-f]{8})?$/
+
+export interface VolumeDirectory {
+  readonly name: string
+  readonly volume: string
+  readonly claim: string
+  /** Of two directories of one volume, the higher generation has the current data, whatever a restored etcd says. */
+  readonly generation: number
+}
+
+/** Reads the last part of a path. `volume` is empty unless local-path has named it. */
+export function directoryOf(path: string): VolumeDirectory {
+  const name = path.slice(path.lastIndexOf('/') + 1)
+  const [, volume = '', namespace, claim, generation = 0] = directoryPattern.exec(name) ?? []
+  return { name, volume, claim: `${namespace}/${claim}`, generation: Number(generation) }
+}
+
+export function directoryName(
+  { volume, claim, generation }: Omit<VolumeDirectory, 'name'>,
+  id: string,
+): string {
+  return `${volume}_${claim.replace('/', '_')}_${generation}-${id.slice(0, 8)}`
+}
+
+/** What is needed to create a volume and its claim again. */
+export interface VolumeShape {
+  readonly storageClass: string
+  readonly capacity: string
+}
+
+/** A PersistentVolume whose data is on one node. */
+export interface LocalVolume {
+  readonly name: string
+  /** `namespace/name`; empty if it was never bound. */
+  readonly claim: string
+  readonly node: string
+  /** Empty if a driver keeps the data. */
+  readonly path: string
+  /** Seconds since 1970; 0 if unknown. */
+  readonly createdAt: number
+  /** Only of a `local` volume of local-path. muster saves and moves no other: a `hostPath` volume can start empty. */
+  readonly shape?: VolumeShape
+  /** Those of its claim that begin with `muster/backup`. */
+  readonly annotations?: Readonly<Record<string, string>>
+}
+
+export interface OpenRepository {
+  readonly path: string
+  readonly password: string
+}
+
+export interface SnapshotJob {
+  readonly repository: OpenRepository
+  readonly directory: string
+  /** Files that have not changed since this snapshot are not read. */
+  readonly parent: string | undefined
+}
+
+/** A pod on this node that has volumes mounted. */
+export interface VolumeUser {
+  readonly uid: string
+  readonly cgroup: string
+  readonly volumes: readonly string[]
+  /** The running containers that mount any. */
+  readonly containers: readonly { readonly id: string; readonly volumes: readonly string[] }[]
+}
+
+/** Port: restic, and the pods and files of this machine. */
+export interface VolumeTools {
+  create(repository: OpenRepository, signal: AbortSignal): Promise<void>
+  /** One complete snapshot for each job. With `pause`, the pods are frozen throughout, and for no longer than that. */
+  snapshot(
+    jobs: readonly SnapshotJob[],
+    options: {
+      readonly pause?: { readonly users: readonly VolumeUser[]; readonly seconds: number }
+      /** Files may vanish meanwhile. */
+      readonly isDraft?: boolean
+      readonly signal: AbortSignal
+    },
+  ): Promise<readonly { readonly id: string; readonly bytes: number }[] | 'too-slow'>
+  /** Makes `target` hold the snapshot's directory, durably. @param base the snapshot that it already holds */
+  restore(
+    repository: OpenRepository,
+    what: { readonly snapshot: string; readonly target: string; readonly base?: string | undefined },
+    signal: AbortSignal,
+  ): Promise<void>
+  /** Decrypts everything, and throws if any of it is damaged. */
+  check(repository: OpenRepository, signal: AbortSignal): Promise<void>
+  prune(repository: OpenRepository, spareBytes: number, signal: AbortSignal): Promise<void>
+  /** Waits until no restic uses the repository, not even that of an earlier agent. */
+  idle(path: string, signal: AbortSignal): Promise<void>
+  users(): Promise<readonly VolumeUser[]>
+  /** Runs a shell command in a container, and throws unless it succeeds. */
+  exec(container: string, command: string): Promise<void>
+  /** Ends the pauses of earlier agents. */
+  thaw(): Promise<void>
+  /** The bytes that a directory takes on the disk. */
+  sizeOf(path: string): Promise<number>
+  remove(path: string): Promise<void>
+}
+
+export interface S3Credentials {
+  readonly accessKeyId: string
+  readonly secretAccessKey: string
+}
+
+/** Port: a directory or a bucket outside the site. */
+export interface OffsiteTarget {
+  readonly kind: 'directory' | 's3'
+  readonly address: string
+  put(name: string, path: string, signal: AbortSignal): Promise<void>
+  get(name: string, signal: AbortSignal): AsyncIterable<Uint8Array>
+  folders(name: string, signal: AbortSignal): Promise<readonly string[]>
+  /** A bucket's key may only upload, so a bucket has neither of these. */
+  has?(name: string): Promise<boolean>
+  remove?(name: string): Promise<void>
+}

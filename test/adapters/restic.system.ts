@@ -1,0 +1,114 @@
+// Proves, with real restic and a real freezer, that odd files come back exactly, and that pods thaw whatever happens.
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename, dirname, join } from 'node:path'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { runProgram } from '../../src/adapters/exec.ts'
+import { Restic } from '../../src/adapters/volumes/restic.ts'
+import { hasOneTree } from '../../src/lab/cgroups.ts'
+import { timeFactor } from '../support/time-factor.ts'
+import { provideRestic } from '../support/tools.ts'
+
+const top = mkdtempSync(join(tmpdir(), 'muster-restic-'))
+const init = { scratch: join(top, 'run'), hasSystemd: false }
+const restic = new Restic({ ...init, run: runProgram })
+const repository = { path: join(top, 'repository'), password: 'shop/db:secret' }
+const job = { repository, directory: join(top, 'volume'), parent: undefined }
+const target = join(top, 'target')
+const { signal } = new AbortController()
+const patience = { timeout: 30_000 * timeFactor }
+
+const sh = (script: string, cwd = job.directory): string =>
+  execFileSync('sh', ['-ec', script], { cwd, encoding: 'latin1' })
+const contentOf = (cwd: string): string =>
+  sh(
+    `{ find . -printf '%p %y %m %U:%G %n %l %T@\\n'; find . -type f -exec cksum {} +; getfattr -RPhd .; } | sort`,
+    cwd,
+  )
+
+async function take(parent?: string): Promise<string> {
+  const result = await restic.snapshot([{ ...job, parent }], { signal })
+  return result === 'too-slow' ? '' : result[0]!.id
+}
+
+beforeAll(async () => {
+  process.env['PATH'] = `${dirname(await provideRestic())}:${process.env['PATH']}`
+  mkdirSync(job.directory)
+  await restic.create(repository, signal)
+})
+afterAll(() => rmSync(top, { recursive: true }))
+
+it('restores owners, attributes, holes and links, and then only what has changed', async () => {
+  sh(`mkdir ../outside folder; echo secret >../outside/file; ln -s ${top}/outside link; echo 1 >folder/file; echo 1 >same
+    echo 1 >sly; ln sly twin; echo 1 >gone; mkfifo pipe; truncate -s 64M holes; echo 1 >"$(printf 'odd\\377')"
+    chown 70:71 . same; chmod 2770 .; setfattr -n user.note -v hello . same`)
+  const copy = join(target, 'volume')
+  let base: string | undefined
+  const checkCopy = async (): Promise<void> => {
+    const before = contentOf(job.directory)
+    const snapshot = await take(base)
+    await restic.restore(repository, { snapshot, target, base }, signal)
+    expect([contentOf(copy), contentOf(job.directory)]).toEqual([before, before])
+    base = snapshot
+  }
+  await checkCopy()
+  expect(statSync(join(copy, 'holes')).blocks).toBeLessThan(4_096)
+  const bornAt = statSync(join(copy, 'same')).birthtimeMs
+  sh(`touch -r sly ../time; echo 2 >sly; touch -r ../time sly; rm -r gone link folder
+    mkdir link; echo 2 >link/file; ln -s ${top}/outside folder`)
+  await checkCopy()
+  expect(statSync(join(copy, 'same')).birthtimeMs).toBe(bornAt)
+  expect(sh('cat ../outside/*')).toBe('secret\n')
+  sh('touch -r odd* ../time; echo 2 | tee odd*; touch -r ../time odd*')
+  await checkCopy()
+})
+
+it('thaws at the limit, after an abort, and after the agent was killed', async () => {
+  const cgroup = join('/sys/fs/cgroup', hasOneTree() ? '' : 'freezer', basename(top))
+  mkdirSync(cgroup)
+  // It keeps restic waiting.
+  const blocker = spawn('flock', [repository.path, 'sh', '-c', 'echo; cat'])
+  onTestFinished(() => {
+    blocker.stdin.end()
+    rmdirSync(cgroup)
+  })
+  await once(blocker.stdout, 'data')
+  const isFrozen = (): boolean =>
+    /^(1|FROZEN)/.test(readFileSync(join(cgroup, hasOneTree() ? 'cgroup.freeze' : 'freezer.state'), 'utf8'))
+  const untilFrozen = (is: boolean): Promise<void> => vi.waitFor(() => expect(isFrozen()).toBe(is), patience)
+  const pause = (seconds: number) => ({ users: [{ uid: '', cgroup, volumes: [], containers: [] }], seconds })
+  expect([await restic.snapshot([job], { signal, pause: pause(1) }), isFrozen()]).toEqual(['too-slow', false])
+
+  const stop = new AbortController()
+  const aborted = restic.snapshot([job], { signal: stop.signal, pause: pause(600) })
+  await untilFrozen(true)
+  stop.abort(new Error('stopped'))
+  await expect(aborted).rejects.toThrow('stopped')
+  expect(isFrozen()).toBe(false)
+
+  const code = `import { runProgram as run } from './src/adapters/exec.ts'; import { Restic } from './src/adapters/volumes/restic.ts'
+    await new Restic({ ...${JSON.stringify(init)}, run }).snapshot(...${JSON.stringify([[job], { pause: pause(5) }])})`
+  const agent = spawn(process.execPath, ['--input-type=module', '-e', code])
+  await untilFrozen(true).finally(() => agent.kill('SIGKILL'))
+  await untilFrozen(false)
+  await restic.thaw()
+  expect(sh('ls', init.scratch)).toBe('')
+})
+
+it('prunes what is forgotten, and notices a damaged pack', async () => {
+  sh('head -c 3000000 /dev/urandom >large')
+  rmSync(join(repository.path, 'snapshots', await take()))
+  sh('rm large')
+  const snapshot = await take()
+  await restic.prune(repository, 1e9, signal)
+  expect(sh('find data -size +1000k', repository.path)).toBe('')
+  await restic.check(repository, signal)
+  sh('for pack in data/*/*; do shred -xn1 $pack; done', repository.path)
+  await expect(restic.check(repository, signal)).rejects.toThrow('restic check failed')
+  await expect(restic.restore(repository, { snapshot, target }, signal)).rejects.toThrow(
+    'restic restore failed',
+  )
+  expect(existsSync(job.directory)).toBe(true)
+})

@@ -1,0 +1,100 @@
+// Proves that a database under constant writes keeps its rows through backups, a move, a dead node, and the loss of all
+// machines, with real pods, restic and MinIO. Needs root.
+//
+//   MUSTER_TEST_NODES=1 MUSTER_TEST_DATABASE=postgres npm run test:lab -- test/lab/volumes.lab.ts
+import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, it } from 'vitest'
+import { gateway } from '../../src/lab/addresses.ts'
+import { startInBackground } from '../../src/lab/background.ts'
+import { switchOf } from '../../src/lab/hosts.ts'
+import { type Lab, openLab } from '../../src/lab/lab.ts'
+import { labHome } from '../../src/lab/state.ts'
+import { reapAfterThisProcess } from '../support/reaper.ts'
+import { realK3s, statuses } from '../support/site.ts'
+import { provideMinio } from '../support/tools.ts'
+import * as database from './application/database.ts'
+import { settled } from './support/disasters.ts'
+import { hostsOf } from './support/kubernetes.ts'
+import { createVolumeSite } from './support/volumes.ts'
+
+const nodes = Number(process.env['MUSTER_TEST_NODES'] ?? 3)
+const kept = process.env['MUSTER_TEST_KEEP']
+const [address, user, secret] = [`${gateway.address4}:9000`, 'laboratory', 'laboratory-secret']
+let lab: Lab
+let dismiss = (): void => undefined
+
+const whole = (): Promise<unknown> => settled(lab, database.hostsOn(lab), nodes < 3 ? 1 : 3)
+
+beforeAll(async () => {
+  await database.useRestic()
+  if (kept !== undefined && labHome.load(kept) !== undefined) return void (lab = openLab(kept))
+  if (kept === undefined) dismiss = reapAfterThisProcess(labHome.directoryOf('volumes'))
+  const s3 = { endpoint: `http://${address}`, bucket: 'shop', access_key_id: user, secret_access_key: secret }
+  lab = await createVolumeSite(kept ?? 'volumes', nodes, realK3s, `  backup: ${JSON.stringify({ s3 })}\n`)
+  const home = join(lab.state.directory, 'minio')
+  mkdirSync(join(home, 'data/shop'), { recursive: true })
+  const environment = {
+    HOME: home,
+    MINIO_ROOT_USER: user,
+    MINIO_ROOT_PASSWORD: secret,
+    MINIO_UPDATE: 'off',
+    MINIO_BROWSER: 'off',
+  }
+  await startInBackground(
+    switchOf(lab.state),
+    [await provideMinio(), 'server', '--address', address, join(home, 'data')],
+    join(home, 'log'),
+    environment,
+  )
+})
+
+afterAll(async () => {
+  if (kept === undefined) await lab?.down()
+  dismiss()
+})
+
+async function loseAllMachines(): Promise<void> {
+  const [file, credentials] = [join(lab.state.directory, 'site.age'), join(lab.state.directory, 'reader.env')]
+  writeFileSync(credentials, `AWS_ACCESS_KEY_ID=${user}\nAWS_SECRET_ACCESS_KEY=${secret}\n`)
+  await whole()
+  const { code, stderr } = await lab.exec('h1', ['muster', 'backup', file, '--force'])
+  assert.equal(code, 0, stderr)
+  assert.ok((await database.backUp(lab)).places.includes('s3'))
+  await Promise.all(lab.hosts.map(({ name }) => lab.cutPower(name)))
+  await Promise.all(lab.hosts.map(({ name }) => lab.wipe(name)))
+  await whole()
+  await database.keepsRows(lab, async () => {
+    const output = await database.signed(lab, 'restore', file, '--s3-credentials', credentials)
+    assert.match(output, /default\/till is on/)
+    return output
+  })
+}
+
+const steps: Record<string, () => Promise<unknown>> = {
+  starts: () => whole().then(() => database.startDatabase(lab)),
+  'is read with plain restic': () => database.readWithPlainRestic(lab),
+  'passes its check in 20 backups': () => database.checkBackups(lab),
+  'is restored in place': () =>
+    database.keepsRows(lab, () => database.signed(lab, 'volume', 'restore', 'till')),
+  ...(nodes > 1 && {
+    moves: () => database.moveDatabase(lab),
+    'survives a dead node': async () => {
+      if (nodes === 2 && hostsOf(await statuses(lab), 'control-plane').includes(database.databaseHost(lab)))
+        await database.moveDatabase(lab)
+      await database.loseDatabaseHost(lab)
+    },
+  }),
+  'survives the loss of all machines': loseAllMachines,
+  'is deleted with its claim': () => database.deleteDatabase(lab),
+}
+
+let unfinished = ''
+for (const [title, checkStep] of Object.entries(steps))
+  it(`the database ${title}`, async (context) => {
+    context.skip(unfinished !== '', `"${unfinished}" failed before`)
+    unfinished = title
+    await checkStep()
+    unfinished = ''
+  })
