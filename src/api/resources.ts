@@ -602,6 +602,8 @@ export interface SignedRequestResource extends Resource<'OrderAnswer'> {
   readonly accepted: true
   readonly reason: string
   readonly message: string
+  /** Of a node that leaves: a warning for each volume that has not moved. Left out unless it has checked. */
+  readonly stranded?: readonly string[]
 }
 
 /** A backup of etcd, the credentials of k3s, the plan and the site's configuration. */

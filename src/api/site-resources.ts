@@ -311,8 +311,6 @@ export interface VolumeItem {
   /** What it takes on its disk, and whether that is more than 85% full. */
   readonly bytes?: number | undefined
   readonly isFilling?: boolean | undefined
-  /** Its node has not reported. */
-  readonly isSilent?: boolean
 }
 
 /** The local volumes of all nodes. */

@@ -9,7 +9,7 @@ export interface VolumeBackup {
   readonly bytes: number
   /** The node that took it. */
   readonly node: string
-  /** The reachable nodes that have it, and `directory` or `s3` for off-site copies. */
+  /** The reachable nodes that have it, and `directory` or `s3` for off-site copies. A name may be followed by ` (damaged)`. */
   readonly places: readonly string[]
   /** restic's repository and snapshot, and the one directory in that. */
   readonly repository: string
@@ -36,6 +36,8 @@ export interface VolumeIntent {
   readonly to?: string | undefined
   /** The last backup up to this second. */
   readonly at?: number | undefined
+  /** The PersistentVolume whose backups a restore uses, if the claim has had several. */
+  readonly fromVolume?: string | undefined
   readonly newClaim?: string | undefined
   /** A key that may read the off-site bucket. */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined
@@ -50,6 +52,12 @@ export interface VolumeChange {
   readonly isForced: boolean
   /** Set if the data comes from a backup, so that later writes are not in it. */
   readonly backup?: VolumeBackup | undefined
+  /** The node that has signed that backup. `unknown`: it is not in the cluster. */
+  readonly signer?:
+    | { readonly id: string; readonly state: 'reachable' | 'unreachable' | 'banned' | 'unknown' }
+    | undefined
+  /** Set if the data is a directory that the target reports. `isEarlier`: other data had replaced it. */
+  readonly directory?: { readonly path: string; readonly isEarlier: boolean } | undefined
   /** The password of that backup as an age file in hex, if only an operator key can open it. */
   readonly sealed?: string | undefined
 }

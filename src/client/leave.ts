@@ -1,6 +1,6 @@
 import type { Session } from './session.ts'
 import type { DrainOptions, LeaveOptions } from './types.ts'
-import { warnOfStranding } from './volumes.ts'
+import { warnOfLeaving } from './volumes.ts'
 import { waitFor } from './wait.ts'
 
 /** How often the progress of a drain is polled. */
@@ -11,14 +11,15 @@ const defaultDrainTimeoutMs = 300_000
 export async function leave(session: Session, options: LeaveOptions): Promise<void> {
   const { wait = true, drainTimeoutMs: drainMs = defaultDrainTimeoutMs } = options
   const request = { cancel: false, ...(options.drain === false ? {} : { drainMs }) }
-  await warnOfStranding(session, undefined, options.drain !== false)
+  const warnOfRest = await warnOfLeaving(session, options.drain !== false)
   let lastMessage = ''
   for (;;) {
-    const { reason, message } = await session.call('POST /v1/leave', request)
+    const { reason, message, stranded } = await session.call('POST /v1/leave', request)
     const isDraining = reason === 'Draining'
     if (!isDraining || message !== lastMessage)
       session.emit({ type: isDraining ? 'draining' : 'leaving', message })
     lastMessage = message
+    if (!wait || !isDraining) warnOfRest(isDraining ? 'pending' : stranded)
     if (!wait) return
     if (!isDraining) break
     await session.sleep(pollIntervalMs)

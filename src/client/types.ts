@@ -354,6 +354,8 @@ export interface VolumeOptions extends RequestOptions {
   readonly to?: string | undefined
   /** Uses the last backup up to this time. */
   readonly at?: Date | undefined
+  /** Restores the backups of this PersistentVolume, if the claim has had several. */
+  readonly fromVolume?: string | undefined
   /** Restores into a new claim of this name. */
   readonly newClaim?: string | undefined
   /** Stops the operation that the same call has started. */
@@ -368,6 +370,10 @@ export interface VolumeOptions extends RequestOptions {
 export interface VolumeResult {
   /** Empty if there was nothing to do. */
   readonly node: string
-  /** `takenAt`: the second of the backup that a volume has; undefined if it has all its data. */
-  readonly changes: readonly { readonly claim: string; readonly takenAt: number | undefined }[]
+  /** `takenAt`: the second of the backup that a volume has; without one, it has all its data, unless `isEarlier`. */
+  readonly changes: readonly {
+    readonly claim: string
+    readonly takenAt: number | undefined
+    readonly isEarlier?: boolean
+  }[]
 }

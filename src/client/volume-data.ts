@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { appendFile, mkdir, mkdtempDisposable, readFile, rename } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import type { RequestOf, ResponseOf, StreamRoute } from '../api/routes.ts'
-import type { VolumeItem } from '../api/site-resources.ts'
+import type { VolumeItem, VolumeList } from '../api/site-resources.ts'
 import type {
   VolumeBackup,
   VolumeBackupList,
@@ -16,7 +16,7 @@ import type {
 import { parseOperatorKey, runProgram, unwrapFileKey, wrapFileKey } from '../components/backup-reading.ts'
 import { signRequest } from '../components/keys.ts'
 import { lastBackup, repositoryFile } from '../core/backups/volume-choice.ts'
-import { directoryPattern } from '../core/model/volumes.ts'
+import { directoryPattern, nowhere } from '../core/model/volumes.ts'
 import { bytesText, formatAge } from '../core/status/phrases.ts'
 import { hasCode, messageOf, MusterError, usage } from '../errors/index.ts'
 import { exists } from '../system/files.ts'
@@ -26,7 +26,6 @@ import { reviewText } from './recovery/review.ts'
 import { namedNode } from './review.ts'
 import type { Session } from './session.ts'
 import type { VolumeOptions, VolumeResult } from './types.ts'
-import { readVolumes } from './volumes.ts'
 
 // Saves, restores and moves the data of volumes. Passwords are opened on this computer, and sealed to one node.
 
@@ -37,6 +36,13 @@ type ResultOf<R extends VolumeRoute> =
 /** After a restore, a worker has its list once it has rejoined. */
 const listMs = 180_000
 const resticMs = 24 * 3_600_000
+
+const signerNotes = {
+  reachable: '',
+  unreachable: '',
+  banned: ', which is banned. A backup from after it was stolen may be forged.',
+  unknown: ', which is not in this cluster. Make sure that it was your node.',
+}
 
 export async function listVolumeBackups(session: Session, word?: string): Promise<VolumeBackupList> {
   const list = await session.call('GET /v1/volumes/backups').catch(explain)
@@ -61,20 +67,26 @@ export async function changeVolumes(
   action: VolumeIntent['action'],
   words: readonly string[],
   options: VolumeOptions,
+  check: (change: VolumeChange) => void = () => undefined,
 ): Promise<VolumeResult> {
-  const { to, at, credentials } = options
+  const { to, at, fromVolume, credentials } = options
   const claims = await claimsOf(session, words)
   const [newClaim] = await claimsOf(
     session,
     options.newClaim === undefined ? [] : [options.newClaim],
     claims[0]?.split('/')[0],
   )
-  const intent = { action, claims, to, at: at && secondsOf(at), newClaim, credentials }
+  const intent = { action, claims, to, at: at && secondsOf(at), fromVolume, newClaim, credentials }
   const proposal = await request(session, 'POST /v1/volumes/proposal', intent)
   const { changes, digest, running, toId } = proposal
+  changes.forEach(check)
   const result = {
     node: proposal.to,
-    changes: changes.map(({ claim, backup }) => ({ claim, takenAt: backup?.takenAt })),
+    changes: changes.map(({ claim, backup, directory }) => ({
+      claim,
+      takenAt: backup?.takenAt,
+      ...(directory?.isEarlier && { isEarlier: true }),
+    })),
   }
   if (options.cancel === true) {
     if (running === undefined) throw failed('there is nothing to cancel', 'See `muster volume list`.')
@@ -110,21 +122,40 @@ export async function recoverVolumes(
   lost: readonly string[],
   { credentials, backupKey }: VolumeOptions,
 ): Promise<void> {
+  const read = (): Promise<VolumeList | 'unsupported' | undefined> =>
+    session.call('GET /v1/volumes').catch((error: unknown) => {
+      session.signal.throwIfAborted()
+      return hasCode(error, 'ERR_USAGE') ? 'unsupported' : undefined
+    })
   const list = await session.poll(
-    () => readVolumes(session),
-    (one) => one?.hasBackups !== true || one.source === 'cluster',
+    read,
+    (one) => one === 'unsupported' || (one !== undefined && (!one.hasBackups || one.source === 'cluster')),
     listMs,
   )
-  if (list?.hasBackups !== true) return
-  if (list.source !== 'cluster')
+  if (list === 'unsupported') return
+  if (list === undefined || (list.hasBackups && list.source !== 'cluster'))
     session.warn('volumes-unknown', 'this node cannot list the volumes yet: check `muster volume list`')
-  for (const { claim, node, state, protection, isSilent } of list.items) {
+  else if (!list.hasBackups && list.items.length > 0)
+    session.warn(
+      'volumes-unknown',
+      'no volume was restored, because this node lacks restic or has volume backups off: check `muster volume list`',
+    )
+  if (!list?.hasBackups) return
+  const gone = new Set([
+    nowhere,
+    ...lost,
+    ...list.items.flatMap(({ node, state }) => (state === 'stranded' ? node : [])),
+  ])
+  const requireLoss = ({ backup, signer, from, isForced }: VolumeChange): void => {
+    // The volume may have moved since the backup of etcd.
+    const silent = isForced ? from : signer?.state === 'unreachable' && backup?.node
+    if (backup && silent && !gone.has(silent)) throw new Error(`${silent} is unreachable, and may return.`)
+  }
+  for (const { claim, state, protection } of list.items) {
     if (protection === 'unsupported' || state === 'set-aside' || state === 'orphaned' || claim === '')
       continue
     try {
-      if (isSilent && (state === 'available' || state === 'unreachable') && !lost.includes(node))
-        throw new Error(`${node} is unreachable, and may return.`)
-      const result = await changeVolumes(session, 'recover', [claim], { credentials, backupKey })
+      const result = await changeVolumes(session, 'recover', [claim], { credentials, backupKey }, requireLoss)
       if (result.node !== '') session.emit({ type: 'recovering', message: resultText(result) })
     } catch (error) {
       session.signal.throwIfAborted()
@@ -167,7 +198,9 @@ export async function saveVolume(
     throw failed('restic is not installed on this computer', 'Install it, and run the command again.')
   })
   const backup = lastBackup(
-    (await listVolumeBackups(session, word)).items,
+    (await listVolumeBackups(session, word)).items.filter(
+      ({ volume }) => volume === (options.fromVolume ?? volume),
+    ),
     options.at && secondsOf(options.at),
   )
   if (backup === undefined)
@@ -225,8 +258,8 @@ export function resultText({ node, changes }: VolumeResult): string {
   if (changes.length === 0) return node === '' ? 'The volume is already there.' : `The volume is on ${node}.`
   return changes
     .map(
-      ({ claim, takenAt }) =>
-        `${claim} is on ${node}, with ${takenAt === undefined ? 'all its data' : `its data as of ${dateText(takenAt)}`}.`,
+      ({ claim, takenAt, isEarlier }) =>
+        `${claim} is on ${node}, with ${takenAt === undefined ? (isEarlier ? 'the data that was set aside there' : 'all its data') : `its data as of ${dateText(takenAt)}`}.`,
     )
     .join('\n')
 }
@@ -237,16 +270,25 @@ export function dateText(seconds: number): string {
 
 async function review(session: Session, { changes, to, toId }: VolumeProposal): Promise<void> {
   // A new claim replaces nothing. But the operator sees every password that leaves this computer.
-  if (!changes.some(({ backup, from, sealed }) => backup && (from !== '' || sealed))) return
-  const describe = ({ claim, backup }: VolumeChange): string => {
+  if (
+    !changes.some(({ backup, from, sealed, directory }) => directory || (backup && (from !== '' || sealed)))
+  )
+    return
+  const describe = ({ claim, backup, directory }: VolumeChange): string => {
+    if (directory)
+      return directory.isEarlier
+        ? `${claim} gets the data that ${to} has set aside (${directory.path}). Later writes are not in it.`
+        : `${claim} gets what ${to} reports as its current data (${directory.path}). Go on only if the volume was there.`
     if (backup === undefined) return `${claim} moves with all its data.`
     const { takenAt, bytes, node } = backup
     const age = formatAge(Math.max(0, Date.now() - takenAt * 1_000))
     return `${claim} gets the backup${backup.claim === claim ? '' : ` of ${backup.claim}`} that ${node} took at ${dateText(takenAt)} (${age} ago, ${bytesText(bytes)}). Later writes are not in it.`
   }
+  const signers = changes.flatMap(({ signer }) => (signer ? signer.id + signerNotes[signer.state] : []))
   const silent = changes.find(({ isForced }) => isForced)?.from
   const text = reviewText([
     ...changes.map((change) => ['Volume', describe(change)] as const),
+    ...[...new Set(signers)].map((signer) => ['Signed by', signer] as const),
     ['Node', `${to} (${toId})`],
     silent !== undefined && [
       'Unreachable',

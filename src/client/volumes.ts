@@ -5,32 +5,51 @@ import type { Session } from './session.ts'
 
 // Commands name the volumes that they strand. That never stops one: an agent before 0.4.0 has no list.
 
-/** Warns of the volumes on these nodes; by default, on the node that the client talks to. */
-export async function warnOfStranding(
-  session: Session,
-  nodes?: readonly string[],
-  areMoved = false,
-): Promise<void> {
+/** Warns of the volumes on these nodes. */
+export async function warnOfStranding(session: Session, nodes: readonly string[]): Promise<void> {
   const list = await readVolumes(session)
-  if (list === undefined) return
-  const names = nodes ?? [(await session.call('GET /v1/status')).assignment?.name]
-  const isManaged = ({ protection = 'unsupported' }: VolumeItem): boolean => protection !== 'unsupported'
+  if (list) warnOf(session, list, nodes)
+}
+
+/**
+ * Warns of the volumes that the client's node cannot move. The returned function warns of the others, by the agent's
+ * report. Without one, none counts as moved.
+ */
+export async function warnOfLeaving(
+  session: Session,
+  isDrained: boolean,
+): Promise<(stranded: readonly string[] | 'pending' | undefined) => void> {
+  const list = await readVolumes(session)
+  const name = list && (await session.call('GET /v1/status')).assignment?.name
+  const mayMove = ({ node, protection = 'unsupported' }: VolumeItem): boolean =>
+    isDrained && node === name && protection !== 'unsupported'
+  if (list) warnOf(session, { ...list, items: list.items.filter((item) => !mayMove(item)) }, [name])
+  return (stranded) => {
+    if (typeof stranded === 'object')
+      return stranded.forEach((warning) => session.warn('volumes-stranded', printable(warning)))
+    if (!list?.items.some(mayMove)) return
+    if (stranded === undefined) return warnOf(session, { ...list, items: list.items.filter(mayMove) }, [name])
+    session.warn(
+      'volumes-stranded',
+      `this strands local volumes if their move fails: ${volumeNames(list, mayMove)}. Check \`muster volume list\`.`,
+    )
+  }
+}
+
+function warnOf(session: Session, list: VolumeList, names: readonly (string | undefined)[]): void {
   for (const item of list.items) {
     const { claim, node, backup } = item
     if (backup === undefined) continue
     const others = backup.places.filter((place) => !names.includes(place))
-    if (names.includes(node) && !areMoved)
+    if (names.includes(node))
       session.warn(
         'volumes-stranded',
         printable(`this strands the volume ${claim}${backupNote(item)}. See \`muster volume move\`.`),
       )
-    else if (!names.includes(node) && others.length === 0)
+    else if (others.length === 0)
       session.warn('volumes-stranded', printable(`no other node has the last backup of ${claim}`))
   }
-  const text = volumeNames(
-    list,
-    (item) => names.includes(item.node) && !item.backup && !(areMoved && isManaged(item)),
-  )
+  const text = volumeNames(list, (item) => names.includes(item.node) && !item.backup)
   if (text !== '')
     session.warn(
       'volumes-stranded',

@@ -104,9 +104,9 @@ it('prunes what is forgotten, and notices a damaged pack', async () => {
   const snapshot = await take()
   await restic.prune(repository, 1e9, signal)
   expect(sh('find data -size +1000k', repository.path)).toBe('')
-  await restic.check(repository, signal)
+  expect(await restic.check(repository, signal)).toBeUndefined()
   sh('for pack in data/*/*; do shred -xn1 $pack; done', repository.path)
-  await expect(restic.check(repository, signal)).rejects.toThrow('restic check failed')
+  expect(await restic.check(repository, signal)).toContain('restic check failed')
   await expect(restic.restore(repository, { snapshot, target }, signal)).rejects.toThrow(
     'restic restore failed',
   )

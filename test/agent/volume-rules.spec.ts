@@ -43,6 +43,7 @@ const content = {
   sealed: '00',
   operators: [],
   config: sha256(''),
+  network: '',
   node: 'h1',
   shape: { storageClass: '', capacity: '' },
   snapshots: [snapshot],

@@ -87,7 +87,7 @@ const steps: Record<string, () => Promise<unknown>> = {
     },
   }),
   'survives the loss of all machines': loseAllMachines,
-  'is deleted with its claim': () => database.deleteDatabase(lab),
+  'is deleted with its claim': () => whole().then(() => database.deleteDatabase(lab)),
 }
 
 let unfinished = ''

@@ -208,7 +208,7 @@ export const volumeFaults = {
   async 'a node that knows a password is banned'(owner: Owner) {
     const [home, thief] = [await shopRuns(owner), await nodeThat(owner, ({ isServer }) => !isServer)]
     const repository = async (): Promise<string | undefined> =>
-      /[0-9a-f]{32}/.exec(await owner.must('volume backup -o wide', home))?.[0]
+      /\b[0-9a-f]{32}\b/.exec(await owner.must('volume backup -o wide', home))?.[0]
     const known = await repository()
     for (const to of [thief, home]) await owner.must(moving(owner, to), await shopRuns(owner))
     const change = { banned: [thief.id], members: minus(owner.beliefs.members, thief.id) }

@@ -58,12 +58,13 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
       write(join(target, name, 'rows'), rows)
     },
     check: async (repository) =>
-      readdirSync(join(repository.path, 'snapshots')).forEach((id) => open(repository, id)),
+      void readdirSync(join(repository.path, 'snapshots')).forEach((id) => open(repository, id)),
     users: async () =>
       shop.running?.on === machine
         ? [{ uid: 'till', cgroup: '', containers: [], volumes: shop.running.volumes.map(({ name }) => name) }]
         : [],
     remove: async (path) => rmSync(path, { recursive: true, force: true }),
+    markChanged: async () => true,
     sizeOf: async () => 1,
     prune: nothing,
     idle: nothing,

@@ -14,8 +14,8 @@ export interface ClaimingPod {
   readonly node: string
   readonly hasController: boolean
   readonly isEnding: boolean
-  /** Whether its selector, affinity and tolerations allow a node. */
-  readonly fits: (node: TargetNode) => boolean
+  /** Whether its selector, affinity and tolerations allow a node. Anti-affinity counts only within its namespace. */
+  readonly fits: (node: TargetNode, all: readonly TargetNode[]) => boolean
 }
 
 export interface TargetNode {
@@ -26,12 +26,24 @@ export interface TargetNode {
   readonly taints: readonly Taint[]
 }
 
+interface PodTerm {
+  readonly topologyKey: string
+  readonly namespaces?: readonly string[]
+  readonly labelSelector?: {
+    readonly matchLabels?: Readonly<Record<string, string>>
+    readonly matchExpressions?: readonly Requirement[]
+  }
+}
+
 interface PodSpec {
   readonly nodeName?: string
   readonly volumes?: readonly { readonly persistentVolumeClaim?: { readonly claimName: string } }[]
   readonly nodeSelector?: Readonly<Record<string, string>>
   readonly tolerations?: readonly Partial<Taint & { readonly operator: string }>[]
   readonly affinity?: {
+    readonly podAntiAffinity?: {
+      readonly requiredDuringSchedulingIgnoredDuringExecution?: readonly PodTerm[]
+    }
     readonly nodeAffinity?: {
       readonly requiredDuringSchedulingIgnoredDuringExecution?: NonNullable<
         PersistentVolume['spec']['nodeAffinity']
@@ -151,7 +163,16 @@ export class VolumeObjects {
     const found: KubeObject[] = []
     for (const namespace of new Set(claims.map((claim) => claim.split('/')[0])))
       found.push(...(await this.#list(`/api/v1/namespaces/${namespace}/pods`)))
-    return found.filter((pod) => !hasFinished(pod)).map(claimingPod)
+    return found.filter((pod) => !hasFinished(pod)).map((pod, _, all) => claimingPod(pod, all))
+  }
+
+  /** Whether the disruption budgets allow it. It evicts nothing. */
+  async mayEvict(pod: ClaimingPod): Promise<boolean> {
+    const [namespace, name] = pod.name.split('/')
+    const body = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { namespace, name } }
+    const path = `${pathOf('pods', pod.name)}/eviction?dryRun=All`
+    const { status } = (await this.#api.ask('server', { path, method: 'POST', body })) ?? unavailable()
+    return status < 300 || status === 404
   }
 
   async deletePod({ name, uid }: ClaimingPod, isForced: boolean): Promise<void> {
@@ -211,7 +232,31 @@ function pathOf(kind: string, name: string): string {
   return `/api/v1/namespaces/${name.replace('/', `/${kind}/`)}`
 }
 
-function claimingPod({ metadata, spec }: KubeObject): ClaimingPod {
+/** The node labels in which a pod's anti-affinity requires it to differ from another pod. */
+function keysApart(
+  pod: KubeObject,
+  { metadata: { namespace = '', labels = {} } }: KubeObject,
+): readonly string[] {
+  const { affinity }: PodSpec = pod.spec ?? {}
+  return (affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [])
+    .filter(
+      ({ labelSelector, namespaces = [pod.metadata.namespace ?? ''] }) =>
+        labelSelector !== undefined &&
+        namespaces.includes(namespace) &&
+        Object.entries(labelSelector.matchLabels ?? {}).every(([key, value]) => labels[key] === value) &&
+        (labelSelector.matchExpressions ?? []).every((one) => meets(one, labels[one.key])),
+    )
+    .map(({ topologyKey }) => topologyKey)
+}
+
+function claimingPod(pod: KubeObject, pods: readonly KubeObject[]): ClaimingPod {
+  const { metadata, spec } = pod
+  const repels = (other: KubeObject, labels: TargetNode['labels'], nodes: readonly TargetNode[]): boolean => {
+    const { nodeName: place }: PodSpec = other.spec ?? {}
+    return [...keysApart(pod, other), ...keysApart(other, pod)].some(
+      (key) => key in labels && nodes.find(({ name }) => name === place)?.labels[key] === labels[key],
+    )
+  }
   const {
     nodeName = '',
     volumes: mounted = [],
@@ -237,7 +282,8 @@ function claimingPod({ metadata, spec }: KubeObject): ClaimingPod {
     node: nodeName,
     hasController: metadata.ownerReferences?.some(({ controller }) => controller) === true,
     isEnding: metadata.deletionTimestamp !== undefined,
-    fits: ({ name, labels, taints }) =>
+    fits: ({ name, labels, taints }, nodes) =>
+      !pods.some((other) => other !== pod && repels(other, labels, nodes)) &&
       taints.every(tolerates) &&
       Object.entries(nodeSelector).every(([key, value]) => labels[key] === value) &&
       terms.some(

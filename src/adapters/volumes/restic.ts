@@ -18,6 +18,11 @@ const outputBytesMax = 4 * 1_024 * 1_024
 const since = { supported: 14, sparse: 15, overwrite: 17 }
 const exitCodes = { incomplete: 3, killed: 137 }
 
+/** The script keeps the limit of a pause. Its unit's limit must not come first, even after a slow start. */
+const startSeconds = 5
+/** While no pod is frozen, etcd and the pods come first. */
+const background = ['Nice=10', 'IOWeight=20', 'MemoryHigh=50%']
+
 type Result = Awaited<ReturnType<RunProgram>>
 
 export interface ResticInit {
@@ -61,7 +66,7 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
         parent ? `--parent=${parent}` : '--force',
       )
     const limits = [
-      `RuntimeMaxSec=${seconds + 1}`,
+      `RuntimeMaxSec=${seconds + startSeconds}`,
       'TimeoutStopSec=2',
       `ExecStopPost=/bin/sh ${program} thaw ${groups}`,
     ]
@@ -103,8 +108,20 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     await this.#must(['sync', '--file-system', target])
   }
 
-  async check(repository: OpenRepository, signal: AbortSignal): Promise<void> {
-    await this.#restic(repository, ['--no-lock', '--quiet', 'check', '--read-data'], signal)
+  async check(repository: OpenRepository, signal: AbortSignal): Promise<string | undefined> {
+    const result = await this.#attempt(repository, ['--no-lock', '--quiet', 'check', '--read-data'], signal)
+    if (result.exitCode === 0) return undefined
+    const message = failureOf('restic check', result)
+    if (/repository contains errors|LoadIndex returned errors/.test(result.stderr)) return message
+    throw new Error(message)
+  }
+
+  /** Setting the access time also sets the ctime, which restic compares. */
+  async markChanged(directory: string, second: number): Promise<boolean> {
+    const files = ['find', directory, '-type', 'f', '-newerct', `@${second}`]
+    return (
+      (await this.#init.run([...files, '-exec', 'touch', '-ach', '{}', '+'], { timeoutMs })).exitCode === 0
+    )
   }
 
   async prune(repository: OpenRepository, spareBytes: number, signal: AbortSignal): Promise<void> {
@@ -159,6 +176,11 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
   }
 
   async #restic(repository: OpenRepository, words: readonly string[], signal: AbortSignal): Promise<string> {
+    const result = await this.#attempt(repository, words, signal)
+    return outputOf(`restic ${words.find((word) => !word.startsWith('-'))}`, result)
+  }
+
+  async #attempt(repository: OpenRepository, words: readonly string[], signal: AbortSignal): Promise<Result> {
     await using work = await this.#workDirectory()
     const flags = [
       '--repo',
@@ -167,17 +189,13 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
       await prepare(repository, work.path),
       '--no-cache',
     ]
-    const result = await this.#runApart(
-      ['flock', `${repository.path}/.`, 'restic', ...flags, ...words],
-      signal,
-    )
-    return outputOf(`restic ${words.find((word) => !word.startsWith('-'))}`, result)
+    return await this.#runApart(['flock', `${repository.path}/.`, 'restic', ...flags, ...words], signal)
   }
 
   async #runApart(
     command: readonly string[],
     signal: AbortSignal,
-    properties: readonly string[] = [],
+    properties: readonly string[] = background,
   ): Promise<Result> {
     const { run, hasSystemd } = this.#init
     const options = { timeoutMs, outputBytesMax, signal }
@@ -248,12 +266,16 @@ function linesOf<Line>(output: string, type: string): readonly Line[] {
   })
 }
 
-function outputOf(what: string, { exitCode, stdout, stderr }: Result): string {
-  if (exitCode === 0) return stdout
+function outputOf(what: string, result: Result): string {
+  if (result.exitCode === 0) return result.stdout
+  throw new Error(failureOf(what, result))
+}
+
+function failureOf(what: string, { exitCode, stderr }: Result): string {
   const [line = ''] = stderr.trim().split('\n')
   const { message = line, error } = (parseJson(line) ?? {}) as {
     message?: string
     error?: { message?: string }
   }
-  throw new Error(`${what} failed: ${(error?.message ?? message).slice(0, 300) || `exit code ${exitCode}`}`)
+  return `${what} failed: ${(error?.message ?? message).slice(0, 300) || `exit code ${exitCode}`}`
 }

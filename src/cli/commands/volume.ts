@@ -91,6 +91,11 @@ deleted is created again. If the command is interrupted, the restore goes on.`,
         value: 'TIME',
         summary: 'the last backup up to a time such as 2027-03-01T14:00Z, or an age such as 3h',
       },
+      'from-volume': {
+        type: 'string',
+        value: 'NAME',
+        summary: 'the PersistentVolume whose backups to use, if the claim has had several',
+      },
       'to-claim': { type: 'string', value: 'NAME', summary: 'create this claim, and leave the volume alone' },
       'to-dir': {
         type: 'string',
@@ -103,8 +108,11 @@ deleted is created again. If the command is interrupted, the restore goes on.`,
     run: async (invocation) => {
       const { flags, words, terminal } = invocation
       const directory = flags.text('to-dir')
-      if (words.length > 1 && (directory !== undefined || flags.isSet('to-claim')))
-        throw usage('--to-dir and --to-claim take one claim')
+      if (
+        words.length > 1 &&
+        (directory !== undefined || flags.isSet('to-claim') || flags.isSet('from-volume'))
+      )
+        throw usage('--to-dir, --to-claim and --from-volume take one claim')
       if (directory === undefined) return change(invocation, 'restoreVolumes')
       const other = ['to', 'to-claim', 'cancel', 's3-credentials'].find((name) => flags.isSet(name))
       if (other !== undefined) throw usage(`--to-dir cannot be combined with --${other}`)
@@ -181,6 +189,7 @@ function volumeOptionsOf(invocation: Invocation): VolumeOptions {
     ...optionsOf(invocation),
     to: flags.text('to'),
     at: at === undefined ? undefined : timeOf(at),
+    fromVolume: flags.text('from-volume'),
     newClaim: flags.text('to-claim'),
     cancel: flags.isSet('cancel'),
     backupKey: flags.text('backup-key'),
@@ -210,6 +219,7 @@ async function printBackups(invocation: Invocation, items: readonly VolumeBackup
     { title: 'AGE', of: ({ takenAt }) => formatAge(Math.max(0, Date.now() - takenAt * 1_000)) },
     { title: 'SIZE', of: ({ bytes }) => bytesText(bytes) },
     { title: 'TAKEN BY', of: ({ node }) => node, wide: true },
+    { title: 'VOLUME', of: ({ volume }) => volume, wide: true },
     { title: 'REPOSITORY', of: ({ repository }) => repository, wide: true },
     { title: 'SNAPSHOT', of: ({ snapshot }) => snapshot.slice(0, 8), wide: true },
     { title: 'COPIES ON', of: ({ places }) => places.join(', ') },

@@ -1440,7 +1440,7 @@ export const conditionCatalogue = {
         status: 'false',
         reasons: ['VolumeDiskFilling'],
         cause: "A volume's disk is more than 85% full.",
-        action: 'Free some space, or run `muster volume move`.',
+        action: 'Free some space. `muster volume move` works only while its backup leaves 10% free.',
       },
       {
         status: 'unknown',

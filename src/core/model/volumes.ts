@@ -95,8 +95,10 @@ export interface VolumeTools {
     what: { readonly snapshot: string; readonly target: string; readonly base?: string | undefined },
     signal: AbortSignal,
   ): Promise<void>
-  /** Decrypts everything, and throws if any of it is damaged. */
-  check(repository: OpenRepository, signal: AbortSignal): Promise<void>
+  /** Decrypts everything, and returns the damage that it finds. Throws if it cannot tell. */
+  check(repository: OpenRepository, signal: AbortSignal): Promise<string | undefined>
+  /** Has the next snapshot read every file that has changed since this second. Returns whether that worked. */
+  markChanged(directory: string, since: number): Promise<boolean>
   prune(repository: OpenRepository, spareBytes: number, signal: AbortSignal): Promise<void>
   /** Waits until no restic uses the repository, not even that of an earlier agent. */
   idle(path: string, signal: AbortSignal): Promise<void>

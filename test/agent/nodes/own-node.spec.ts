@@ -1,7 +1,7 @@
 // Proves that a machine drains its own node before it leaves or restarts, and takes pods again when it stays or is back:
 // with production nodes on a virtual clock, and a small Kubernetes in memory.
 import { beforeEach, expect, it } from 'vitest'
-import { OwnNode } from '../../../src/agent/features/nodes/own-node.ts'
+import { OwnNode, type OwnNodeInit } from '../../../src/agent/features/nodes/own-node.ts'
 import type { Effect, LocalAnswer } from '../../../src/core/effect.ts'
 import type { LocalRequest } from '../../../src/core/input.ts'
 import { assignmentOf } from '../../../src/core/model/plan.ts'
@@ -188,4 +188,26 @@ it('nobody waits for a drain that has no sense: no other node takes pods, or no 
     isOver: true,
     message: expect.stringMatching(/is not responding/),
   })
+})
+
+it.each([
+  [true, ['move: cordoned, with db', 'finish: cordoned, with ']],
+  [false, ['finish: open, with db']],
+])('volumes move between cordon and drain, and are saved last (k3s ready: %s)', async (isReady, expected) => {
+  const { name } = placeOf(worker)!
+  const steps: string[] = []
+  const note = async (step: string): Promise<void> =>
+    void steps.push(
+      `${step}: ${kube.nodes.get(name)?.takesPods ? 'open' : 'cordoned'}, with ${kube.on(name).join()}`,
+    )
+  const agent: OwnNodeInit['agent'] = {
+    view: () => ({ ...cluster.view(worker), ...(!isReady && { k3sObservation: undefined }) }),
+    request: (asked) => request(worker, asked),
+  }
+  const evacuate = () => ({ move: () => note('move'), finish: () => note('finish').then(() => ['db stays']) })
+  const own = new OwnNode({ nodes: kube, agent, logger, now: () => cluster.now, evacuate })
+  kube.place('db', name)
+  expect(await own.leave(limitMs)).toMatchObject({ reason: 'Draining' })
+  await pass(own, 20_000)
+  expect([steps, own.stranded, cluster.view(worker).own.left]).toEqual([expected, ['db stays'], true])
 })

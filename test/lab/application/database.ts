@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import {
   chmodSync,
-  existsSync,
   globSync,
   mkdirSync,
   mkdtempDisposableSync,
@@ -129,10 +128,6 @@ function runsOf(lab: Lab) {
 export function lastOutageSeconds(lab: Lab): number {
   const [before, after] = runsOf(lab).slice(-2)
   return after!.from - before!.until
-}
-
-export function hasDatabase(lab: Lab, host: string): boolean {
-  return existsSync(logOf(lab)) && databaseHost(lab) === host
 }
 
 export function databaseHost(lab: Lab): string {
@@ -342,12 +337,23 @@ export async function moveDatabase(lab: Lab): Promise<void> {
 }
 
 /** The node of the database loses power, and returns after the database has moved. */
-export async function loseDatabaseHost(lab: Lab, whileOff?: () => Promise<void>): Promise<void> {
+export async function loseDatabaseHost(lab: Lab): Promise<void> {
   const dead = databaseHost(lab)
   const { directory } = await backUp(lab)
   await lab.cutPower(dead)
+  // The command waits for that too, but no longer on a slow machine.
+  await eventually(
+    lab,
+    () => `Kubernetes counts ${dead} as ready`,
+    240,
+    async () =>
+      (await listOf(lab, '/api/v1/nodes')).find(
+        (node) =>
+          node.metadata.name === dead &&
+          !node.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True'),
+      ),
+  )
   await keepsRows(lab, () => signed(lab, 'volume', 'move', claim))
-  await whileOff?.()
   const starts = runsOf(lab).length
   await lab.start(dead)
   const aside = async (): Promise<VolumeList['items']> =>
@@ -363,6 +369,16 @@ export async function loseDatabaseHost(lab: Lab, whileOff?: () => Promise<void>)
     async () => (await aside()).find(({ path }) => path.endsWith(directory)),
   )
   assert.equal(runsOf(lab).length, starts)
-  await signed(lab, 'volume', 'discard', claim)
-  assert.deepEqual(await aside(), [])
+  await eventually(
+    lab,
+    () => 'what is set aside is not discarded',
+    120,
+    async () => {
+      await signed(lab, 'volume', 'discard', claim).catch(() => undefined)
+      const left = hostsOn(lab).flatMap((host) =>
+        globSync(`${hostOf(lab.state, host).root}/var/lib/rancher/k3s/storage/.muster/aside/*_till*`),
+      )
+      return (left.length === 0 && (await aside()).length === 0) || undefined
+    },
+  )
 }

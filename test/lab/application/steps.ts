@@ -17,7 +17,6 @@ import { imageIn, rolloutUntil, startsOf, versionOn } from '../support/rollout.t
 import {
   checkBackups,
   deleteDatabase,
-  hasDatabase,
   hostsOn,
   loseDatabaseHost,
   moveDatabase,
@@ -37,7 +36,6 @@ export const steps = {
   'kill -9 of all agents, then of a forwarder': killDuringStream,
   'config apply': addVolume,
   'image rollout': rollOutImage,
-  'backups and moves of a database': protectDatabase,
   'power cut of the first node': (lab: Lab): Promise<void> => cutPower(lab, 0),
   'power cut of the second node': (lab: Lab): Promise<void> => cutPower(lab, 1),
   'power cut of the third node': (lab: Lab): Promise<void> => cutPower(lab, 2),
@@ -45,6 +43,7 @@ export const steps = {
   rekey: (lab: Lab): Promise<void> => sign(lab, 'rekey', '--yes'),
   recover,
   'trial restore': restoreOnTrial,
+  'backups and moves of a database': protectDatabase,
 } as const
 
 /** Plays a step, and checks the shop afterwards. Returns for how long the client missed it. */
@@ -166,10 +165,8 @@ export async function rollOutBrokenImage(lab: Lab): Promise<void> {
 async function cutPower(lab: Lab, position: number): Promise<void> {
   const host = hostsOn(lab)[position]!
   const hasVolumes = host === (await volumeHost(lab, hostsOn(lab)))
-  const whileOff = (): Promise<void> => shopAnswers(lab, hostsOn(lab), hasVolumes ? [] : ['orders'])
-  if (hasDatabase(lab, host)) return loseDatabaseHost(lab, whileOff).then(() => deleteDatabase(lab))
   await lab.cutPower(host)
-  await whileOff()
+  await shopAnswers(lab, hostsOn(lab), hasVolumes ? [] : ['orders'])
   await lab.start(host)
 }
 
@@ -217,7 +214,9 @@ async function restoreOnTrial(lab: Lab): Promise<void> {
     await succeed(lab, host, 'kubectl', '--kubeconfig', '/etc/rancher/k3s/k3s.yaml', 'get', 'nodes')
 }
 
-/** The database stays until the power cut of its node. */
 async function protectDatabase(lab: Lab): Promise<void> {
-  for (const step of [startDatabase, checkBackups, readWithPlainRestic, moveDatabase]) await step(lab)
+  for (const step of [startDatabase, checkBackups, readWithPlainRestic, moveDatabase, loseDatabaseHost])
+    await step(lab)
+  await settled(lab, hostsOn(lab), 3)
+  await deleteDatabase(lab)
 }

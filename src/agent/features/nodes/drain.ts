@@ -48,7 +48,12 @@ export class Drain {
     return this.#message
   }
 
-  async step(): Promise<void> {
+  /** Whether the node is cordoned. */
+  get hasBegun(): boolean {
+    return this.#hasBegun
+  }
+
+  async step(goal: 'cordon' | 'drain' = 'drain'): Promise<void> {
     if (this.#isOver) return
     const { nodes, name, limitMs, now } = this.#init
     const node = await nodes.find(name)
@@ -56,7 +61,7 @@ export class Drain {
     if (node === 'absent' || node.kubelet === 'silent')
       return this.#end(`${name} is not reporting to Kubernetes, so there is nothing to drain.`)
     if (!this.#hasBegun && !(await this.#begin(node))) return this.#onApiUnreachable()
-    if (this.#isOver) return
+    if (this.#isOver || goal === 'cordon') return
     const pods = await nodes.pods(name)
     if (pods === undefined) return this.#onApiUnreachable()
     this.#answeredAt = now()

@@ -1,31 +1,45 @@
 import { messageOf } from '../../../errors/index.ts'
-import type { VolumesFeature } from '../volumes/index.ts'
+import type { Evacuator, Work } from '../volumes/work.ts'
 
-/** Moves a node's volumes away before it is drained to leave. A failure does not keep it from leaving. */
+/** Runs the work on a leaving node's volumes in the background. A failure does not keep the node from leaving. */
 export class Evacuation {
   readonly #stop = new AbortController()
-  isOver = true
-  /** What it waits for or, once it is over, which volumes are left. */
-  message = ''
+  readonly #volumes: Evacuator
+  phase: 'new' | 'busy' | 'moved' | 'over' = 'new'
+  message = 'Moving its volumes.'
+  /** Once it is over: a warning for each volume that stays. */
+  stranded: readonly string[] = []
 
-  constructor(evacuate: VolumesFeature['evacuate'] | undefined, onEnd: () => void) {
-    const { signal } = this.#stop
-    const moved = evacuate?.({
-      signal,
-      report: (message) => void (this.message = `Moving its volumes: ${message}.`),
+  constructor(volumes: Evacuator) {
+    this.#volumes = volumes
+  }
+
+  /** Before the drain. `finish` reports what is left. */
+  move(onEnd: () => void): void {
+    void Promise.allSettled([this.#volumes.move(this.#begin('Moving its volumes'))]).then(() => {
+      this.phase = 'moved'
+      if (!this.#stop.signal.aborted) onEnd()
     })
-    if (moved === undefined) return
-    this.isOver = false
-    this.message = 'Moving its volumes.'
-    void moved.catch(messageOf).then((message) => {
-      this.message = message
-      this.isOver = true
-      if (!signal.aborted) onEnd()
-    })
+  }
+
+  /** After the drain, or without one. */
+  finish(): void {
+    void this.#volumes
+      .finish(this.#begin('Saving the volumes that stay'))
+      .catch((error: unknown) => [`this may strand local volumes: ${messageOf(error)}`])
+      .then((stranded) => {
+        this.stranded = stranded
+        this.phase = 'over'
+      })
   }
 
   /** A move that has begun goes on. */
   cancel(): void {
     this.#stop.abort()
+  }
+
+  #begin(title: string): Work {
+    this.phase = 'busy'
+    return { signal: this.#stop.signal, report: (text) => void (this.message = `${title}: ${text}.`) }
   }
 }

@@ -35,7 +35,11 @@ export function nodesFeature(context: Context, volumes?: VolumesFeature): NodesF
     aroundK3s: (k3s) => ({ run: (step) => demotions.run(step, k3s), observe: () => k3s.observe() }),
     routes: {
       'POST /v1/leave': async ({ cancel, drainMs }, response) => {
-        if (!cancel && drainMs !== undefined) return acceptedOrThrow(await own.leave(drainMs))
+        if (!cancel && drainMs !== undefined)
+          return {
+            ...acceptedOrThrow(await own.leave(drainMs)),
+            ...(own.stranded && { stranded: own.stranded }),
+          }
         own.stay()
         return submit(context.agent, { kind: 'leave', cancel }, response)
       },

@@ -40,6 +40,8 @@ export class OwnNode {
   #evacuation: Evacuation | undefined
   #purpose: 'leaving' | 'restart' = 'restart'
   #askedAt = 0
+  #limitMs = 0
+  #stranded: readonly string[] | undefined
   /** The node may still be cordoned, by this agent or by one before it. */
   #mayBeCordoned = true
 
@@ -49,9 +51,14 @@ export class OwnNode {
 
   /** The drain in progress, for the status. */
   get drain(): Pick<Drain, 'message' | 'startedAt'> | undefined {
-    return this.#drain?.isOver === false
+    return this.#drain && (!this.#drain.isOver || this.#evacuation)
       ? { startedAt: this.#drain.startedAt, message: this.#message() }
       : undefined
+  }
+
+  /** Once the node has left: a warning for each volume that stayed. Undefined if this agent has not checked. */
+  get stranded(): readonly string[] | undefined {
+    return this.#stranded
   }
 
   /** Drains the node, then leaves the cluster. The caller repeats the call for as long as the answer is `Draining`. */
@@ -60,13 +67,10 @@ export class OwnNode {
     const view = agent.view()
     if (view.own.left) return agent.request({ kind: 'leave', cancel: false })
     const verdict = mayLeave(view.self, view.chain.newest?.plan, view.membership)
-    const isLeaving = this.#drain !== undefined && this.#purpose === 'leaving'
-    if (!verdict.accepted || (!isLeaving && !this.#beginDrain('leaving', limitMs))) {
+    if (!verdict.accepted || !(this.#isLeaving() || this.#beginLeaving(limitMs))) {
       this.stay()
       return agent.request({ kind: 'leave', cancel: false })
     }
-    // The time that the volumes take does not count against the drain.
-    this.#evacuation ??= new Evacuation(this.#init.evacuate, () => this.#beginDrain('leaving', limitMs))
     return { accepted: true, reason: 'Draining', message: this.#message() }
   }
 
@@ -75,6 +79,7 @@ export class OwnNode {
     this.#askedAt = this.#init.now()
     const { own } = this.#init.agent.view()
     const nothing = { isOver: true, message: 'k3s is not ready on this node, so there is nothing to drain.' }
+    if (this.#evacuation) return { isOver: false, message: this.#message() }
     if (own.left || (this.#drain === undefined && !this.#beginDrain('restart', limitMs))) return nothing
     const { isOver, message } = this.#drain ?? nothing
     // A node that is leaving must finish leaving before it reboots.
@@ -86,27 +91,51 @@ export class OwnNode {
     if (purpose !== this.#purpose) return
     this.#evacuation?.cancel()
     this.#evacuation = undefined
+    this.#stranded = undefined
     this.#drain = undefined
   }
 
   /** Does what is due. Call it every few seconds, and not again before it resolves. */
   async tick(): Promise<void> {
-    const drain = this.#drain
-    if (drain === undefined) return this.#uncordon()
+    const [drain, evacuation] = [this.#drain, this.#evacuation]
+    if (drain === undefined && evacuation === undefined) return this.#uncordon()
     if (this.#purpose === 'restart' && this.#init.now() - this.#askedAt > restartHoldMs) return this.stay()
-    if (this.#evacuation?.isOver === false) return
-    if (!drain.isOver) await drain.step()
+    if (evacuation?.phase === 'busy') return
+    // The cordon keeps the volumes of other nodes away.
+    await drain?.step(evacuation?.phase === 'new' ? 'cordon' : 'drain')
     // The drain may have been cancelled in the meantime.
-    if (!drain.isOver || this.#drain !== drain || this.#purpose !== 'leaving') return
-    this.#init.logger.info({ reason: 'Drained' }, this.#message())
-    const { accepted, message } = await this.#init.agent.request({ kind: 'leave', cancel: false })
-    if (!accepted) this.#init.logger.warn({ reason: 'LeaveRefused' }, message)
-    this.stay()
+    if (this.#drain !== drain || this.#evacuation !== evacuation || this.#purpose !== 'leaving') return
+    // The time that the volumes take does not count against the drain.
+    if (evacuation?.phase === 'new' && (drain?.hasBegun || drain?.isOver))
+      return evacuation.move(() => this.#beginDrain('leaving', this.#limitMs))
+    if (drain?.isOver === false) return
+    if (evacuation && evacuation.phase !== 'over') return evacuation.finish()
+    const { logger, agent } = this.#init
+    if (drain) logger.info({ reason: 'Drained' }, drain.message)
+    for (const warning of evacuation?.stranded ?? []) logger.warn({ reason: 'VolumeMoveFailed' }, warning)
+    this.#stranded = evacuation?.stranded
+    const { accepted, message } = await agent.request({ kind: 'leave', cancel: false })
+    if (!accepted) logger.warn({ reason: 'LeaveRefused' }, message)
+    this.#drain = this.#evacuation = undefined
   }
 
   #message(): string {
-    const { isOver = true, message = '' } = this.#evacuation ?? {}
-    return isOver ? `${message} ${this.#drain?.message ?? ''}`.trim() : message
+    const { phase = 'over', message = '' } = this.#evacuation ?? {}
+    return phase === 'new' || phase === 'busy' ? message : (this.#drain?.message ?? message)
+  }
+
+  #isLeaving(): boolean {
+    return this.#purpose === 'leaving' && (this.#drain ?? this.#evacuation) !== undefined
+  }
+
+  /** Returns whether there is anything to do first. Without k3s, the volumes still get a last backup. */
+  #beginLeaving(limitMs: number): boolean {
+    this.stay()
+    const volumes = this.#init.evacuate?.(limitMs)
+    this.#evacuation = volumes && new Evacuation(volumes)
+    this.#purpose = 'leaving'
+    this.#limitMs = limitMs
+    return this.#beginDrain('leaving', limitMs) || volumes !== undefined
   }
 
   /** Returns whether there is a node to drain: one whose k3s is ready. */

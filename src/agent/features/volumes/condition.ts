@@ -96,7 +96,7 @@ export function volumesProtected(
       'false',
       'VolumeDiskFilling',
       `The disk of ${namesOf(filling)} is more than 85% full.`,
-      'Free some space, or run `muster volume move CLAIM`. `muster volume list` shows the sizes, and data that is set aside.',
+      'Free some space. `muster volume move CLAIM` works only while its backup leaves 10% free. `muster volume list` shows the sizes, and data that is set aside.',
     )
   const unprotected = having('unprotected').filter(({ state }) => state === 'available')
   const [first] = unprotected

@@ -16,7 +16,7 @@ import type { Context, Serving } from '../../runtime/feature.ts'
 import { volumesAvailable, volumesProtected } from './condition.ts'
 import { VolumeInventory } from './inventory.ts'
 import type { Protection } from './protection/index.ts'
-import { failure, type Fault, faultOf, type Work } from './work.ts'
+import { type Evacuator, failure, type Fault, faultOf, type Work } from './work.ts'
 
 /** Clusters that were bootstrapped at this level back up their volumes by default. */
 const defaultFromLevel = 4
@@ -26,8 +26,8 @@ const lineBytes = 256 * 1_024
 
 export interface VolumesFeature extends Serving<'volumes'> {
   readonly items: () => readonly VolumeItem[]
-  /** Moves this node's volumes away, and resolves with a sentence about those that stay. Undefined if it moves none. */
-  readonly evacuate: (work: Work) => Promise<string> | undefined
+  /** For one attempt to leave. Undefined if this node neither saves nor moves any volume. */
+  readonly evacuate: (drainMs: number) => Evacuator | undefined
   /** Backs up the volumes of a namespace now, and waits. Empty if the site backs up none. Throws ERR_VOLUME. */
   readonly backUpNamespace: (
     namespace: string,
@@ -107,7 +107,15 @@ export function volumesFeature(context: Context): VolumesFeature {
       return [volumesProtected(all, blockerOf(context)), volumesAvailable(all)]
     },
     readChunk: async (chunk) => loaded?.readChunk(chunk),
-    evacuate: (work) => (isUsed() ? load().then((protection) => protection.evacuate(work)) : undefined),
+    evacuate: (drainMs) => {
+      if (!isUsed()) return undefined
+      let departure: Evacuator | undefined
+      const open = async (): Promise<Evacuator> => (departure ??= (await load()).departure(drainMs))
+      return {
+        move: async (work) => (await open()).move(work),
+        finish: async (work) => (await open()).finish(work),
+      }
+    },
     backUpNamespace: async (namespace, signal, report = () => undefined) => {
       if (!blockerOf(context)) await inventory.current()
       return isUsed() ? (await load()).backUp({ namespace }, { signal, report }).catch(explain) : []

@@ -9,6 +9,13 @@ export interface Work {
   readonly report: (message: string) => void
 }
 
+/** Takes care of the volumes of a node that leaves. */
+export interface Evacuator {
+  move(work: Work): Promise<void>
+  /** Backs up those that stay, and returns a warning for each. */
+  finish(work: Work): Promise<readonly string[]>
+}
+
 export function failure(
   detail: string,
   remedy = '`muster volume list` shows the state of every volume.',

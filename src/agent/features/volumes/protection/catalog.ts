@@ -30,6 +30,8 @@ export interface Origin {
 
 export interface CatalogContent extends Origin {
   readonly serial: number
+  /** The site's network id: sites may share an off-site target, and operator keys. */
+  readonly network: string
   readonly node: string
   readonly shape: VolumeShape
   /** The oldest first. */
@@ -65,6 +67,7 @@ const content = z.object({
   operators: z.array(hash),
   config: hash,
   serial: count,
+  network: name,
   node: name,
   shape: z.object({ storageClass: name, capacity: name }),
   snapshots: z.array(

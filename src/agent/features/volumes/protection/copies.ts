@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Hash, NodeId } from '../../../../core/model/ids.ts'
-import type { S3Credentials } from '../../../../core/model/volumes.ts'
+import { directoryOf, type LocalVolume, type S3Credentials } from '../../../../core/model/volumes.ts'
 import { indexFile, ServedFiles } from '../../../../system/served-files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { ChunkFetcher } from '../../../chunk-fetcher.ts'
@@ -67,8 +67,14 @@ export class Copies {
     {
       need,
       isThorough = false,
+      isPartial = false,
       credentials,
-    }: { need: 'routine' | 'urgent'; isThorough?: boolean; credentials?: S3Credentials | undefined },
+    }: {
+      need: 'routine' | 'urgent'
+      isThorough?: boolean
+      isPartial?: boolean
+      credentials?: S3Credentials | undefined
+    },
   ): Promise<Repository> {
     const parts = this.#parts
     const { store, peers, self } = parts
@@ -100,6 +106,7 @@ export class Copies {
     await repository
       .fill(catalog, sources, {
         isThorough: isThorough || repository.notes.isDamaged === true || repository.notes.isSuspect === true,
+        isPartial,
         reserve: (bytes) => store.reserve(bytes, need),
         signal: work.signal,
       })
@@ -115,14 +122,28 @@ export class Copies {
   /** On a holder, at the owner's request. */
   async hold(catalog: Catalog, work: Work): Promise<void> {
     const { locks, store, inventory, peers } = this.#parts
-    const isOwner = (): boolean =>
-      catalog.node === peers.nameOf(catalog.owner) &&
-      inventory.known?.some(({ name, node }) => name === catalog.volume && node === catalog.node) === true
-    if (store.find(catalog.id) === undefined && !isOwner()) {
-      await inventory.current()
-      if (!isOwner()) throw failure(`${catalog.claim} is not known to be on ${catalog.node}`)
+    const owned = (): LocalVolume | undefined =>
+      inventory.known?.find(
+        ({ name, node }) =>
+          name === catalog.volume && node === catalog.node && node === peers.nameOf(catalog.owner),
+      )
+    // A copy is evidence of its generations, even after a ban. So only the volume's node adds one, up to the cluster's.
+    const isCredible = (): boolean => {
+      const [volume, held] = [owned(), store.find(catalog.id)?.catalog]
+      const last = volume ? directoryOf(volume.path).generation : -1
+      return (
+        (volume ?? held) !== undefined &&
+        catalog.snapshots.every(
+          ({ directory }) =>
+            directoryOf(directory).generation <= last ||
+            held?.snapshots.some((one) => one.directory === directory),
+        )
+      )
     }
+    if (!isCredible()) await inventory.current()
+    if (!isCredible()) throw failure(`this data of ${catalog.claim} is not known to be on ${catalog.node}`)
     await locks.hold([catalog.volume], work.signal, async () => {
+      if (owned()) await store.replaceOthers(catalog.volume, catalog.id)
       // Before, too: that may make the room.
       await store
         .find(catalog.id)
@@ -136,7 +157,8 @@ export class Copies {
   async spread(catalog: Catalog, { nodes, copies }: Survey, work: Work): Promise<Fault | undefined> {
     const { peers, self } = this.#parts
     const serialAt = ({ id }: Peer): number =>
-      copies.find((one) => one.holder === id && one.catalog.id === catalog.id)?.catalog.serial ?? 0
+      copies.find((one) => one.holder === id && !one.isDamaged && one.catalog.id === catalog.id)?.catalog
+        .serial ?? 0
     // Holders stay holders. Then come other zones, and last a witness, whose disk is small.
     const rank = (peer: Peer): string =>
       [serialAt(peer) === 0, peer.isWitness, peer.zone === peers.own?.zone].map(Number).join('') +

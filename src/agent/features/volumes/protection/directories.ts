@@ -108,10 +108,12 @@ export class Directories {
     await writeDurably(join(home, 'staged.json'), JSON.stringify(staged), 0o600)
   }
 
-  /** Makes a held directory live, or one that is staged completely. */
-  async place(path: string): Promise<void> {
+  /** Makes a held directory live, or one that is staged completely, or the `earlier` one. */
+  async place(path: string, earlier?: string): Promise<void> {
     const [live, home] = [this.onDisk('live', path), this.onDisk('staged', path)]
     const staged = await this.#staged(path)
+    for (const stage of ['held', 'aside'] as const)
+      if (earlier && !(await exists(live))) await move(this.onDisk(stage, earlier), live)
     if (!(await exists(live)))
       await move(staged?.isFinal ? join(home, 'files', staged.directory) : this.onDisk('held', path), live)
     if (!(await exists(live))) throw failure(`the data of ${directoryOf(path).claim} is not on this disk`)

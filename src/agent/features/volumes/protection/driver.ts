@@ -13,6 +13,8 @@ const takeOverMs = 30_000
 const patienceMs = 120_000
 const podsEndMs = 900_000
 const podsPollMs = 500
+/** How long a phase may keep failing. */
+export const stuckMs = 600_000
 
 const overtaken = new Error('another server or a cancellation has changed the operation')
 
@@ -21,6 +23,7 @@ export class Driver {
   readonly #parts: Parts
   readonly #journal: Journal
   #seen = { mark: '', at: 0 }
+  #failing = { mark: '', at: 0 }
 
   constructor(parts: Parts, journal: Journal) {
     this.#parts = parts
@@ -95,7 +98,10 @@ export class Driver {
         return { phase: phase === 'copy' ? 'stop' : 'commit', message: '' }
       })
     } catch (error) {
-      if (error === overtaken || stopped.aborted || hasCode(error, 'ERR_NOT_READY')) throw error
+      if (error === overtaken || stopped.aborted) throw error
+      const mark = `${operation.id} ${phase}`
+      if (mark !== this.#failing.mark) this.#failing = { mark, at: time.now() }
+      if (hasCode(error, 'ERR_NOT_READY') && time.now() - this.#failing.at < stuckMs) throw error
       if (canUndo) return { phase: 'undo', fault: faultOf(error) }
       await this.#record(operation, { message: `retrying: ${faultOf(error).detail}` })
       throw error
@@ -116,14 +122,34 @@ export class Driver {
         )
       else if (source !== 'disk') await this.#stage(operation, item, source, true, work)
     }
+    await this.#awaitBudgets(operation, work)
+  }
+
+  /** Like a drain, it goes on when the time is over. */
+  async #awaitBudgets({ items, drainMs = 0 }: Operation, work: Work): Promise<void> {
+    const { objects, time } = this.#parts
+    const claims = items.map(({ claim }) => claim)
+    for (
+      const giveUpAt = time.now() + drainMs;
+      time.now() < giveUpAt;
+      await time.sleep(beatMs, work.signal)
+    ) {
+      work.signal.throwIfAborted()
+      const kept: string[] = []
+      for (const pod of await objects.pods(claims))
+        if (pod.claims.some((claim) => claims.includes(claim)) && !(await objects.mayEvict(pod)))
+          kept.push(pod.name)
+      if (kept.length === 0) return
+      work.report(`waiting for the disruption budget of ${kept.join(', ')}`)
+    }
   }
 
   /** Ends the pods, and copies what they have written since. */
   async #stop(operation: Operation, work: Work): Promise<void> {
     const { objects, time, inventory, peers } = this.#parts
     const items = operation.items.filter(({ from }) => from)
-    for (const { from, source } of items)
-      if (!from!.id && source !== 'disk' && peers.find(from!.node)?.isConnected)
+    for (const { from, source, earlier } of items)
+      if (!from!.id && (source !== 'disk' || earlier) && peers.find(from!.node)?.isConnected)
         throw failure(
           `${from!.node} is back, and may have later data`,
           'If the volume should still move, run the command again.',
@@ -163,8 +189,8 @@ export class Driver {
       if (hasCode(error, 'ERR_NOT_READY')) throw error
       fault ??= faultOf(error)
     }
-    for (const { path } of items)
-      if (!fault) await this.#ask(to.id, 'settle', { path, step: 'place' }, work).catch(note)
+    for (const { path, earlier } of items)
+      if (!fault) await this.#ask(to.id, 'settle', { path, earlier, step: 'place' }, work).catch(note)
     for (const { template, path, from } of items) {
       work.signal.throwIfAborted()
       await objects.point(template, { node: to.name, path }, false)

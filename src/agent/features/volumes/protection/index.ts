@@ -9,14 +9,16 @@ import { sha256InPool } from '../../../../system/sha256.ts'
 import { type Controller, Wakeup } from '../../../runtime/controller.ts'
 import type { Context } from '../../../runtime/feature.ts'
 import { Copies } from './copies.ts'
+import { Departure } from './departure.ts'
 import { Directories } from './directories.ts'
 import { catalogIn, localSteps } from './local-steps.ts'
 import { type Messages, type Report, schemas, selectionSchema } from './messages.ts'
 import { Operations } from './operations.ts'
 import type { Inventory, Parts } from './parts.ts'
 import { Peers, type Responders } from './peers.ts'
+import { Precedence } from './precedence.ts'
 import { presentVolumes } from './present.ts'
-import { hashOf, readFileList } from './repository.ts'
+import { hashOf, lostPacksMax, readFileList } from './repository.ts'
 import { Schedule } from './schedule.ts'
 import { RepositoryStore } from './store.ts'
 import { backupOf, backupsOf, Surveyor } from './survey.ts'
@@ -54,6 +56,7 @@ export async function startProtection(context: Context, inventory: Inventory): P
     peers,
     directories,
     locks: new Locks(),
+    precedence: new Precedence(context.time),
   })
   context.runtime.start(...protection.controllers)
   return protection
@@ -91,7 +94,7 @@ export class Protection {
       propose: (intent, work) => operations.propose(intent, work),
       command: (signed, work) => operations.command(signed, work).then(none),
       follow: ({ id }, work) => operations.follow(id, work).then(none),
-      evacuate: ({ claim }, work, from) => operations.evacuate(claim, from, work).then(none),
+      evacuate: (body, work, from) => operations.evacuate(body, from, work).then(none),
     }
     const work: Work = { signal, report: () => undefined }
     const loop = (name: string, everyMs: number, run: () => Promise<unknown>): Controller => ({
@@ -200,25 +203,16 @@ export class Protection {
     throw failure('no server is ready', 'See `muster why`.')
   }
 
-  /** Moves this node's volumes to others. Returns a sentence about those that stay, which get a last backup. */
-  async evacuate(work: Work): Promise<string> {
-    const { inventory, peers } = this.#parts
-    const notes: string[] = []
-    // Another node that leaves may bring more meanwhile.
-    for (const tried = new Set<string>(); ;) {
-      const volumes = (await inventory.current()) ?? inventory.known ?? []
-      const next = volumes.find(
-        ({ name, node, shape }) => node === peers.own?.name && shape && !tried.has(name),
-      )
-      if (next === undefined) return notes.join(' ')
-      const { claim, name } = next
-      tried.add(name)
-      await this.askServer('evacuate', { claim }, work).catch(async (error: unknown) => {
-        work.signal.throwIfAborted()
-        notes.push(`The volume ${claim} is stranded on this node: ${faultOf(error).detail}.`)
-        await this.#schedule.request([name], work).catch(() => undefined)
-      })
-    }
+  departure(drainMs: number): Departure {
+    return new Departure({
+      ...this.#parts,
+      evacuate: (claim, work) => this.askServer('evacuate', { claim, drainMs }, work),
+      backUp: async ({ claim, node, path }, work) => {
+        const taken = await this.backUp({ claims: [claim] }, work)
+        if (!taken.some((one) => one.claim === claim && one.places.some((place) => place !== node)))
+          throw failure(this.#schedule.faultOf(path)?.detail ?? 'no other node has a copy')
+      },
+    })
   }
 
   /** The files of a repository, still encrypted, each from any node that has it intact. */
@@ -240,9 +234,15 @@ export class Protection {
       )
     }
     yield ['password.age', Buffer.from(catalog.sealed, 'hex')]
+    let lost = 0
     // Snapshots first, which the next backup may forget.
     for (const [name] of readFileList(await read(catalog.list[0])).toReversed())
-      yield [name, await read(name)]
+      try {
+        yield [name, await read(name)]
+      } catch (error) {
+        // restic fails if the backup needs it.
+        if (!name.startsWith('data/') || ++lost > lostPacksMax) throw error
+      }
   }
 
   async #report(): Promise<Report> {
@@ -261,8 +261,13 @@ export class Protection {
       directories: await Promise.all(found),
       spareBytes: await store.room('urgent').catch(() => 0),
       repositories: store.all.flatMap((one) =>
-        one.catalog && !one.notes.isDamaged
-          ? { id: one.id, serial: one.catalog.serial, offsite: this.#copies.offsiteOf(one) }
+        one.catalog
+          ? {
+              id: one.id,
+              serial: one.catalog.serial,
+              offsite: this.#copies.offsiteOf(one),
+              isDamaged: one.notes.isDamaged,
+            }
           : [],
       ),
     }

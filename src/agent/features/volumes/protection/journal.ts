@@ -16,6 +16,8 @@ export interface Item {
   readonly path: string
   /** `live`: the directory at `from`. `disk`: the target already has it. Otherwise a backup. */
   readonly source: 'live' | 'disk' | Taken
+  /** With `disk`: the replaced directory that is renamed to `path`. */
+  readonly earlier?: string | undefined
 }
 
 /**
@@ -33,6 +35,8 @@ export interface Operation {
   readonly phase: 'copy' | 'stop' | 'commit' | 'undo' | 'done'
   readonly to: { readonly id: NodeId; readonly name: string }
   readonly items: readonly Item[]
+  /** If a node leaves: how long disruption budgets may keep its pods. */
+  readonly drainMs?: number | undefined
   /** Both are sealed to the target. */
   readonly passwords: Readonly<Record<string, string>>
   readonly credentials: string

@@ -6,9 +6,10 @@ import { pathAt } from './directories.ts'
 import type { Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
 import type { Responders } from './peers.ts'
+import { lacksFile } from './repository.ts'
 import { urgentFree } from './store.ts'
 import type { Taker } from './taker.ts'
-import { failure, spaceAt, watched, type Work } from '../work.ts'
+import { failure, faultOf, spaceAt, watched, type Work } from '../work.ts'
 
 type Step = 'draft' | 'release' | 'share' | 'stage' | 'settle'
 
@@ -31,7 +32,10 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
     ) =>
     async (body: Messages[K][0], work: Work, from: string): Promise<Messages[K][1]> => {
       if (peers.find(from)?.isServer !== true) throw failure('only a server may ask for that')
-      return locks.hold(volumesOf(body), work.signal, () => run(body, work))
+      const volumes = volumesOf(body)
+      const noteMove = (): void => parts.precedence.noteMove(volumes)
+      noteMove()
+      return locks.hold(volumes, work.signal, () => run(body, work).finally(noteMove))
     }
   const volumesAt = async (paths: readonly string[]): Promise<readonly LocalVolume[]> => {
     const all = (await inventory.current()) ?? inventory.known
@@ -73,6 +77,12 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
         const catalog = catalogIn(body.catalog, parts)
         const snapshot = catalog.snapshots.find(({ id }) => id === body.snapshot)
         if (snapshot === undefined) throw failure('the catalog does not name the backup')
+        const { volume, generation } = directoryOf(path)
+        if (
+          catalog.volume === volume &&
+          catalog.snapshots.some(({ directory }) => directoryOf(directory).generation >= generation)
+        )
+          throw failure('the catalog names later data than the cluster knows', 'Retry.')
         const password = await unseal(body.password)
         const credentials = body.credentials
           ? (JSON.parse(await unseal(body.credentials)) as S3Credentials)
@@ -88,24 +98,34 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
               'Free some space, or choose another node with --to.',
             )
         }
-        const attempt = async (isThorough: boolean): Promise<void> => {
+        const attempt = async (isThorough: boolean, isPartial = false): Promise<void> => {
           work.report(`copying ${catalog.claim} to ${peers.own?.name}`)
-          const repository = await copies.complete(catalog, work, { need: 'urgent', isThorough, credentials })
+          const repository = await copies.complete(catalog, work, {
+            need: 'urgent',
+            isThorough,
+            isPartial,
+            credentials,
+          })
           work.report(`restoring ${catalog.claim} on ${peers.own?.name}`)
           await watched({ time, everyMs: roomCheckMs, signal: work.signal }, checkRoom, (signal) =>
             directories.stage(path, { path: repository.path, password }, snapshot, isFinal, signal),
           )
         }
-        // The second attempt replaces damaged files from other copies.
-        await attempt(false).catch(() => attempt(true))
+        // The second attempt replaces damaged files from other copies. The third finds out whether this backup needs them.
+        await attempt(false)
+          .catch(() => attempt(true))
+          .catch(async (error: unknown) => {
+            if (!faultOf(error).detail.includes(lacksFile)) throw error
+            await attempt(true, true).catch(() => Promise.reject(error))
+          })
         return null
       },
     ),
     settle: step<'settle'>(
       ({ path }) => [nameOf(path)],
-      async ({ path, step: wanted }) => {
+      async ({ path, earlier, step: wanted }) => {
         const { claim } = directoryOf(path)
-        if (wanted === 'place') await directories.place(path)
+        if (wanted === 'place') await directories.place(path, earlier)
         if (wanted === 'unstage') await directories.unstage(path)
         if (
           wanted === 'set-aside' &&

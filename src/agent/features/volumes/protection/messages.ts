@@ -25,6 +25,7 @@ export interface Report {
   readonly repositories: readonly {
     readonly id: string
     readonly serial: number
+    readonly isDamaged?: boolean | undefined
     /** When the last backup at each off-site target was taken. */
     readonly offsite: Readonly<Record<string, number>>
   }[]
@@ -50,13 +51,17 @@ export interface Messages {
   release: [{ paths: readonly string[]; isSaved: boolean }, readonly Taken[] | null]
   share: [{ id: string; reader: string }, string]
   stage: [Taken & { path: string; password: string; credentials: string; isFinal: boolean }, null]
-  settle: [{ path: string; step: 'place' | 'set-aside' | 'unstage' | 'discard' }, null]
+  /** `earlier`: the replaced directory that `place` gives this path. */
+  settle: [
+    { path: string; earlier?: string | undefined; step: 'place' | 'set-aside' | 'unstage' | 'discard' },
+    null,
+  ]
   // To servers only.
   propose: [VolumeIntent, VolumeProposal]
   command: [SignedVolumeCommand, null]
   follow: [{ id: string }, null]
-  /** Moves a volume off the node that asks. */
-  evacuate: [{ claim: string }, null]
+  /** Moves a volume off the node that asks. Without a claim, it waits for those on their way there. */
+  evacuate: [{ claim?: string | undefined; drainMs: number }, null]
 }
 
 export type Kind = keyof Messages
@@ -80,6 +85,7 @@ const intent = z.object({
   claims: z.array(claim).min(1),
   to: text.optional(),
   at: z.int().optional(),
+  fromVolume: text.optional(),
   newClaim: claim.optional(),
   credentials: z.object({ accessKeyId: text, secretAccessKey: text }).optional(),
 })
@@ -101,6 +107,8 @@ const change = z.object({
   from: text,
   isForced: z.boolean(),
   backup: backup.optional(),
+  signer: z.object({ id: text, state: z.enum(['reachable', 'unreachable', 'banned', 'unknown']) }).optional(),
+  directory: z.object({ path, isEarlier: z.boolean() }).optional(),
   sealed: text.optional(),
 })
 
@@ -116,7 +124,14 @@ const report = z.object({
     }),
   ),
   repositories: z
-    .array(z.object({ id, serial: z.int(), offsite: z.record(text.max(16), z.int()) }))
+    .array(
+      z.object({
+        id,
+        serial: z.int(),
+        isDamaged: z.boolean().optional(),
+        offsite: z.record(text.max(16), z.int()),
+      }),
+    )
     .max(repositoriesMax),
 })
 
@@ -132,14 +147,17 @@ export const schemas: {
   release: [z.object({ paths: z.array(path), isSaved: z.boolean() }), z.array(taken).nullable()],
   share: [z.object({ id, reader: text }), text],
   stage: [taken.extend({ path, password: text, credentials: text, isFinal: z.boolean() }), none],
-  settle: [z.object({ path, step: z.enum(['place', 'set-aside', 'unstage', 'discard']) }), none],
+  settle: [
+    z.object({ path, earlier: path.optional(), step: z.enum(['place', 'set-aside', 'unstage', 'discard']) }),
+    none,
+  ],
   propose: [
     intent,
     z.object({ digest: text, to: text, toId: text, changes: z.array(change), running: id.optional() }),
   ],
   command: [z.object({ text, signer: text, signature: text.regex(/^[0-9a-f]{128}$/) }), none],
   follow: [z.object({ id }), none],
-  evacuate: [z.object({ claim }), none],
+  evacuate: [z.object({ claim: claim.optional(), drainMs: z.number() }), none],
 }
 
 export const commandSchema: z.ZodType<VolumeCommand> = z.discriminatedUnion('kind', [

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { dirname } from 'node:path'
 import type {
   SignedVolumeCommand,
   VolumeCommand,
@@ -12,13 +13,13 @@ import { hasCode } from '../../../../errors/index.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { type Controller, type NextPass, Wakeup } from '../../../runtime/controller.ts'
 import { pathAt } from './directories.ts'
-import { Driver } from './driver.ts'
+import { Driver, stuckMs } from './driver.ts'
 import { describe, Journal, type Operation } from './journal.ts'
-import { commandSchema } from './messages.ts'
+import { commandSchema, type Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { type Plan, plan, type PlanRequest } from './planner.ts'
 import { settlingOf } from './settle.ts'
-import type { Surveyor } from './survey.ts'
+import type { FoundDirectory, Surveyor } from './survey.ts'
 import { failure, faultOf, type Work } from '../work.ts'
 
 /** Longer than Kubernetes needs to notice a dead node. */
@@ -37,6 +38,7 @@ export class Operations implements Controller {
   readonly #surveyor: Surveyor
   readonly #journal: Journal
   readonly #driver: Driver
+  #progress = { mark: '', at: 0 }
 
   constructor(parts: Parts, surveyor: Surveyor) {
     this.#parts = parts
@@ -102,15 +104,30 @@ export class Operations implements Controller {
   }
 
   /** A node needs no key to give away its own volumes, as it needs none to leave. */
-  async evacuate(claim: string, from: NodeId, work: Work): Promise<void> {
-    const { inventory, peers } = this.#parts
-    const last = await this.#idle(work)
-    if (
-      (await inventory.current())?.some((one) => one.claim === claim && one.node === peers.nameOf(from)) ===
-      false
-    )
+  async evacuate({ claim, drainMs }: Messages['evacuate'][0], from: NodeId, work: Work): Promise<void> {
+    const { inventory, peers, objects } = this.#parts
+    if (claim === undefined) {
+      const current = await this.#read(work)
+      if (current?.to.id === from) await this.#idle(work, current.id)
       return
-    const request = { intent: { action: 'move', claims: [claim] }, id: newId(), isLeaving: true } as const
+    }
+    const last = await this.#idle(work)
+    const own = (await inventory.current())?.flatMap((one) =>
+      one.shape && one.node === peers.nameOf(from) ? one.claim : [],
+    )
+    if (own?.includes(claim) === false) return
+    // A workload that is not running, such as a CronJob, may need several of them on one node.
+    const used = (await this.#patiently(work, () => objects.pods([claim]))).flatMap((pod) => pod.claims)
+    const claims = [claim]
+    for (const other of used.includes(claim) ? [] : (own ?? []))
+      if (
+        other !== claim &&
+        dirname(other) === dirname(claim) &&
+        !used.includes(other) &&
+        (await this.#patiently(work, () => objects.volumeOf(other)))
+      )
+        claims.push(other)
+    const request = { intent: { action: 'move', claims }, id: newId(), isLeaving: true, drainMs } as const
     const found = await this.#plan(request, work)
     if (!found?.items.every((item) => item.source === 'live' && item.from?.id === from))
       throw failure(`the data of ${claim} is not on that node`)
@@ -119,7 +136,7 @@ export class Operations implements Controller {
     } catch (error) {
       // Another node may be leaving too.
       if ((await this.#read(work))?.id === last?.id) throw error
-      return this.evacuate(claim, from, work)
+      return this.evacuate({ claim, drainMs }, from, work)
     }
     await this.follow(request.id, work)
   }
@@ -138,7 +155,7 @@ export class Operations implements Controller {
   }
 
   async #begin(
-    request: PlanRequest & Pick<Operation, 'passwords'>,
+    request: PlanRequest & Pick<Operation, 'passwords' | 'drainMs'>,
     { to, items }: Plan,
     last: Operation | undefined,
     work: Work,
@@ -155,6 +172,7 @@ export class Operations implements Controller {
       phase: 'copy',
       to: { id: to.id, name: to.name },
       items,
+      drainMs: request.drainMs,
       passwords,
       credentials: credentials ? await wrapFileKey(Buffer.from(JSON.stringify(credentials)), to.id) : '',
       driver: this.#parts.self,
@@ -190,20 +208,33 @@ export class Operations implements Controller {
     if (volumes === undefined || (before && before.phase !== 'done')) return
     for (const found of survey.directories) {
       const step = settlingOf(found, volumes, survey)
-      if (step && (await this.#journal.read())?.id === before?.id)
-        await peers
-          .ask(found.peer.id, 'settle', { path: found.path, step }, { signal, report: () => undefined })
-          .catch(() => undefined)
+      if (!step || (await this.#journal.read())?.id !== before?.id) continue
+      const request = { path: found.path, step: step === 'withdraw' ? 'set-aside' : step } as const
+      // Before, because nothing is retried once it is set aside. Afterwards, for a pod that has started in between.
+      if (step === 'withdraw') await this.#endPods(found)
+      await peers
+        .ask(found.peer.id, 'settle', request, { signal, report: () => undefined })
+        .catch(() => undefined)
+      if (step === 'withdraw') await this.#endPods(found)
     }
   }
 
+  async #endPods({ claim, peer }: FoundDirectory): Promise<void> {
+    const { objects } = this.#parts
+    for (const pod of await objects.pods([claim]))
+      if (pod.claims.includes(claim) && pod.node === peer.name && !pod.isEnding)
+        await objects.deletePod(pod, false)
+  }
+
   #digest(found: Plan | undefined, last: Operation | undefined): string {
-    const items = found?.items.map(({ claim, from, source }) => [
+    const items = found?.items.map(({ claim, from, source, path, earlier }) => [
       claim,
       from,
       typeof source === 'string' ? source : source.snapshot,
+      source === 'disk' && (earlier ?? path),
     ])
-    return sha256(JSON.stringify([this.#parts.peers.history, last?.id, found?.to.id, items]))
+    const signers = found?.changes.map(({ signer }) => signer?.id)
+    return sha256(JSON.stringify([this.#parts.peers.history, last?.id, found?.to.id, items, signers]))
   }
 
   #plan(request: PlanRequest, work: Work): Promise<Plan | undefined> {
@@ -220,10 +251,24 @@ export class Operations implements Controller {
       const current = await this.#read(work)
       if (current === undefined || current.phase === 'done' || current.id !== (id ?? current.id))
         return current
+      this.#requireProgress(current)
       if (current.message !== '' || current.beat === 0)
         work.report(current.message || `waiting for ${describe(current)}`)
       await this.#parts.time.sleep(followMs, work.signal)
     }
+  }
+
+  /** Copying takes as long as it takes. The last phase is short, unless Kubernetes keeps refusing it. */
+  #requireProgress(operation: Operation): void {
+    const { id, phase, beat, message } = operation
+    const mark = `${id} ${phase === 'commit' || phase === 'undo' ? phase : beat}`
+    const now = this.#parts.time.now()
+    if (mark !== this.#progress.mark) this.#progress = { mark, at: now }
+    if (now - this.#progress.at > stuckMs)
+      throw failure(
+        `${describe(operation)} is stuck${message && ` (${message})`}`,
+        'The servers keep retrying. See `muster why`.',
+      )
   }
 
   async #patiently<T>({ signal, report }: Work, task: () => Promise<T>): Promise<T> {

@@ -4,6 +4,7 @@ import type { LocalVolume } from '../../../../core/model/volumes.ts'
 import type { Uses } from '../../../runtime/feature.ts'
 import type { Directories } from './directories.ts'
 import type { Peers } from './peers.ts'
+import type { Precedence } from './precedence.ts'
 import type { RepositoryStore } from './store.ts'
 import type { Locks } from '../work.ts'
 
@@ -24,4 +25,5 @@ export interface Parts
   readonly directories: Directories
   /** By the name of a volume: for its directories, and for all of its repositories. */
   readonly locks: Locks
+  readonly precedence: Precedence
 }

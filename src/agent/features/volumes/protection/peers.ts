@@ -92,6 +92,15 @@ export class Peers {
     return plan === undefined ? [] : accessOf(plan.body).operators
   }
 
+  get banned(): readonly NodeId[] {
+    const plan = this.#init.glance().chain.newest?.plan
+    return plan === undefined ? [] : accessOf(plan.body).banned
+  }
+
+  get network(): string {
+    return this.#init.glance().chain.newest?.plan.header.networkId ?? ''
+  }
+
   /** It changes whenever etcd is restored. */
   get history(): string {
     const plan = this.#init.glance().chain.newest?.plan

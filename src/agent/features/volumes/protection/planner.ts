@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path'
 import type { VolumeBackup, VolumeChange, VolumeIntent } from '../../../../api/volume-resources.ts'
 import type { ClaimingPod, TargetNode } from '../../../../components/volumes.ts'
 import { lastTogether } from '../../../../core/backups/volume-choice.ts'
-import { sharingPods } from '../../../../core/backups/volume-policy.ts'
+import { policyOf, sharingPods } from '../../../../core/backups/volume-policy.ts'
 import {
   defaultStorage,
   directoryName,
@@ -11,8 +11,8 @@ import {
 } from '../../../../core/model/volumes.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { notYet } from '../../../api/respond.ts'
+import { candidatesOf, signerOf } from './candidates.ts'
 import type { Item } from './journal.ts'
-import { findOffsite } from './offsite.ts'
 import type { Parts } from './parts.ts'
 import type { Peer } from './peers.ts'
 import { backupsOf, type FoundDirectory, lastGeneration, type Survey } from './survey.ts'
@@ -41,6 +41,8 @@ interface Subject {
   readonly volume: LocalVolume | undefined
   /** Its current data, if that is wanted and a reachable node has it. */
   readonly data: FoundDirectory | undefined
+  /** `data` is not current, but the last that is left. */
+  readonly isEarlier: boolean
 }
 
 /**
@@ -66,8 +68,8 @@ export async function plan(
   const pods = allPods.filter(({ claims }) => subjects.some(({ claim }) => claims.includes(claim)))
   const responding = (name: string | undefined): Peer | undefined =>
     found.nodes.find((node) => node.name === name)
-  for (const { volume, data } of subjects) {
-    if (!volume || data || responding(volume.node)) continue
+  for (const { volume, data, isEarlier } of subjects) {
+    if (!volume || (data && !isEarlier) || responding(volume.node)) continue
     if (parts.peers.find(volume.node)?.isConnected)
       notYet(
         `${volume.node} is running, but does not report its volumes. It needs this version of muster, and restic.`,
@@ -91,7 +93,7 @@ export async function plan(
   const to = chooseTarget(survey, { intent, subjects, kept, pods, nodes })
   const [items, changes]: [Item[], VolumeChange[]] = [[], []]
   for (const subject of subjects) {
-    const { claim, volume, data } = subject
+    const { claim, volume, data, isEarlier } = subject
     const backup = backups.get(subject)
     const [catalog] = survey.copies
       .map((copy) => copy.catalog)
@@ -118,7 +120,10 @@ export async function plan(
         ? 'live'
         : 'disk'
       : { catalog: catalog!.signed, snapshot: backup!.snapshot }
-    items.push({ claim, template, from, source, path: source === 'disk' ? data!.path : path })
+    const directory = source === 'disk' ? { path: data!.path, isEarlier } : undefined
+    // Earlier data gets a new generation, so that it stays current if the lost node returns.
+    const place = isEarlier ? { path, earlier: data!.path } : { path: directory?.path ?? path }
+    items.push({ claim, template, from, source, ...place })
     const isShared = survey.copies.some(
       (copy) => copy.catalog.id === catalog?.id && copy.holder === catalog.owner,
     )
@@ -127,6 +132,8 @@ export async function plan(
       from: from?.node ?? '',
       isForced: from !== undefined && !from.id,
       backup,
+      signer: catalog && signerOf(parts, found, catalog),
+      directory,
       sealed: isShared ? undefined : catalog?.sealed,
     })
   }
@@ -175,11 +182,14 @@ async function subjectsOf(
     if (name !== undefined && !volume?.shape)
       throw failure(`${claim} is not a \`local\` volume of local-path`, 'Copy its data by hand.')
     const isReplaced = isRestore && intent.claims.includes(origin)
+    const current = volume && !isReplaced ? currentData(survey, volume) : undefined
+    const earlier = volume && !current && intent.action === 'move' ? earlierData(survey, volume) : undefined
     subjects.push({
       claim,
       origin,
       volume,
-      data: volume && !isReplaced ? currentData(survey, volume) : undefined,
+      data: current ?? earlier,
+      isEarlier: earlier !== undefined,
     })
   }
   return subjects
@@ -195,30 +205,41 @@ function currentData(survey: Survey, { name, node, path }: LocalVolume): FoundDi
   return named?.generation === generation ? named : usable.find((one) => one.generation === generation)
 }
 
+/** What the last move has left behind, for a volume without backups. Any other has a backup of that. */
+function earlierData(
+  { directories, copies }: Survey,
+  { name, annotations }: LocalVolume,
+): FoundDirectory | undefined {
+  const [last] = directories
+    .filter(({ volume, stage }) => volume === name && (stage === 'held' || stage === 'aside'))
+    .toSorted((a, b) => b.generation - a.generation)
+  if (last === undefined || policyOf(annotations).isOn) return undefined
+  const isLater = ({ volume, directory }: VolumeBackup): boolean =>
+    volume === name && directoryOf(directory).generation > last.generation
+  return backupsOf(copies).some(isLater) ? undefined : last
+}
+
 async function chooseBackups(
   parts: Parts,
   found: Survey,
   subjects: readonly Subject[],
-  { action, at, credentials }: VolumeIntent,
+  intent: VolumeIntent,
   { signal }: Work,
 ): Promise<{ survey: Survey; backups: ReadonlyMap<Subject, VolumeBackup> }> {
   const copies = [...found.copies]
-  const candidates = ({ origin, volume }: Subject): readonly VolumeBackup[] =>
-    backupsOf(copies).filter((one) =>
-      action === 'restore' ? one.claim === origin : one.volume === volume?.name,
-    )
+  const { at, credentials } = intent
+  const candidates: (readonly VolumeBackup[])[] = []
   let fault = ''
-  for (const subject of subjects) {
-    // A site that is offline must not wait for its bucket.
-    if (!credentials && candidates(subject).some(({ takenAt }) => takenAt <= (at ?? Infinity))) continue
-    const outside = await findOffsite(parts, subject.origin, credentials, signal)
-    // Other sites may share the target.
-    const isOurs = (volume: string, keys: readonly string[]): boolean =>
-      volume === subject.volume?.name || keys.some((key) => parts.peers.operators.includes(key))
-    copies.push(...outside.copies.filter(({ catalog }) => isOurs(catalog.volume, catalog.operators)))
-    fault ||= outside.fault
+  for (const { origin: claim, volume } of subjects) {
+    const name = volume?.name ?? (await parts.objects.volumeOf(claim))
+    const own = volume ?? parts.inventory.known?.find((one) => one.name === name)
+    const fromVolume = intent.claims.includes(claim) ? intent.fromVolume : undefined
+    const some = await candidatesOf(parts, found, { claim, own }, { ...intent, fromVolume }, signal)
+    candidates.push(some.backups)
+    copies.push(...some.offsite)
+    fault ||= some.fault
   }
-  const chosen = lastTogether(subjects.map(candidates), at)
+  const chosen = lastTogether(candidates, at)
   const lacking = subjects.find((_, index) => chosen[index] === undefined)?.origin
   if (fault !== '' && (lacking || credentials))
     throw failure(
@@ -286,8 +307,12 @@ function chooseTarget(
   )
   if (ready.length === 0)
     notYet(`${intent.to ?? 'No other node'} is ${intent.to ? 'not ' : ''}ready in Kubernetes.`)
-  const fitting = ready.filter((node) =>
-    pods.length === 0 && !intent.to ? node.taints.length === 0 : pods.every((pod) => pod.fits(node)),
+  // A cordoned node may be about to leave, whatever the pods tolerate.
+  const open = ready.filter(
+    ({ taints }) => intent.to || !taints.some(({ key }) => key.endsWith('/unschedulable')),
+  )
+  const fitting = open.filter((node) =>
+    pods.length === 0 && !intent.to ? node.taints.length === 0 : pods.every((pod) => pod.fits(node, nodes)),
   )
   const holds = ({ id }: Peer): number =>
     Number(

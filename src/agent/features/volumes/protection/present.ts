@@ -22,7 +22,10 @@ interface Situation {
 /** Adds what the nodes report to the cluster's list. */
 export function presentVolumes(items: readonly VolumeItem[], situation: Situation): readonly VolumeItem[] {
   const { survey, volumes } = situation
-  const backups = Map.groupBy(backupsOf(survey.copies), ({ volume }) => volume)
+  const backups = Map.groupBy(
+    backupsOf(survey.copies.filter(({ isDamaged }) => !isDamaged)),
+    ({ volume }) => volume,
+  )
   const listed = items.map((item): VolumeItem => {
     const volume = volumes.find(({ name, path }) => name === item.name && path === item.path)
     if (!volume?.shape) return { ...item, protection: 'unsupported' }
@@ -32,11 +35,9 @@ export function presentVolumes(items: readonly VolumeItem[], situation: Situatio
     const own = backups.get(item.name) ?? []
     const isOutdated =
       item.state === 'available' && directoryOf(item.path).generation < lastGeneration(survey, item.name)
-    const responds = survey.nodes.some(({ name }) => name === item.node)
     return {
       ...item,
       ...(isOutdated && { state: 'outdated' }),
-      ...(!responds && { isSilent: true }),
       bytes: found?.bytes ?? own[0]?.bytes,
       isFilling: found?.isFilling,
       backup: lastBackup(own),

@@ -31,9 +31,11 @@ import { failure, faultOf } from '../work.ts'
 export interface Notes {
   /** The other nodes that know the password. Left out: this node adds no backups. */
   readonly readers?: readonly NodeId[] | undefined
-  /** A suspect copy is read completely before its next use. A damaged one could not be repaired, and does not count. */
+  /** A suspect copy is read completely before its next use. A damaged one could not be repaired, and protects nothing. */
   readonly isSuspect?: boolean
   readonly isDamaged?: boolean
+  /** Its volume's backups go to another repository. */
+  readonly isReplaced?: boolean
   /** restic may have replaced files that the catalog names. */
   readonly isPruning?: boolean
   readonly prunedAt?: number
@@ -50,6 +52,8 @@ export type FileSource = (name: string) => AsyncIterable<Uint8Array>
 /** Each refers only to those before it. Files are added in this order, and deleted in reverse. */
 const layers = ['config', 'keys', 'data', 'index', 'snapshots', 'lists']
 const filesAtOnce = 3
+/** A restore does without so many. Each costs a request to every copy. */
+export const lostPacksMax = 32
 const fileList = z.array(z.tuple([z.string().regex(repositoryFile), z.int().min(0)]))
 
 /** A restic repository on this node's disk: its own, or a copy. Its catalog is written last, so what that names is there. */
@@ -126,6 +130,7 @@ export class Repository {
   /**
    * Fetches what is missing of a catalog, and adopts it.
    * @param isThorough also reads the files that are there
+   * @param isPartial goes on without packs that no source has, and then adopts nothing
    * @param reserve throws unless so many bytes may be written
    */
   async fill(
@@ -133,9 +138,15 @@ export class Repository {
     sources: readonly FileSource[],
     {
       isThorough,
+      isPartial = false,
       reserve,
       signal,
-    }: { isThorough: boolean; reserve: (bytes: number) => Promise<void>; signal: AbortSignal },
+    }: {
+      isThorough: boolean
+      isPartial?: boolean
+      reserve: (bytes: number) => Promise<void>
+      signal: AbortSignal
+    },
   ): Promise<void> {
     await rm(join(this.path, 'incoming'), { recursive: true, force: true })
     const sizes = new Map(await this.present())
@@ -151,16 +162,21 @@ export class Repository {
     }
     if (missing.length > 0) await reserve(bytesOf(missing))
     const errors: unknown[] = []
+    let lost = 0
     const fetch = async (file: RepositoryFile): Promise<void> => {
       if (errors.length > 0) return
       // Pods and other copies take space meanwhile.
       await reserve(file[1])
         .then(() => this.#fetch(file, catalog, sources, signal))
-        .catch((error: unknown) => errors.push(error))
+        .catch((error: unknown) => {
+          const isLostPack = file[0].startsWith('data/') && faultOf(error).detail.includes(lacksFile)
+          if (!isPartial || !isLostPack || ++lost > lostPacksMax) errors.push(error)
+        })
     }
     for (const layer of layers)
       for await (const _ of ahead(filesAtOnce, fetch)(missing.filter(([name]) => name.startsWith(layer))));
     if (errors.length > 0) throw errors[0]
+    if (lost > 0) return
     if (isThorough || catalog.signed !== this.catalog?.signed) await this.#adopt(catalog)
     if (isThorough) await this.note({ isSuspect: false, isDamaged: false })
   }

@@ -25,6 +25,8 @@ export class RepositoryStore {
   readonly #all = new Map<string, Repository>()
   readonly #savedClock: JsonCache<number>
   #clockOffset = 0
+  /** A backup has failed for lack of free space. The upkeep resets it. */
+  isShort = false
 
   constructor(init: StoreInit) {
     this.#init = init
@@ -75,11 +77,20 @@ export class RepositoryStore {
     await this.#init.tools.remove(path)
   }
 
+  /** A volume's other repositories expire only once this one has a backup, so they must not take its share of the disk. */
+  async replaceOthers(volume: string, id: string | undefined): Promise<void> {
+    for (const one of this.all) {
+      const isReplaced = one.id !== id
+      if (one.catalog?.volume === volume && isReplaced !== (one.notes.isReplaced ?? false))
+        await one.note({ isReplaced })
+    }
+  }
+
   /** The bytes that may be added. A move or a restore is `urgent`: it may exceed the share, but not fill the disk. */
   async room(need: 'routine' | 'urgent'): Promise<number> {
     const { keepFree, share } = this.#init.settings
     const { total, spare } = await spaceAt(this.path, need === 'urgent' ? urgentFree(keepFree) : keepFree)
-    const used = this.all.reduce((sum, { bytes }) => sum + bytes, 0)
+    const used = this.all.reduce((sum, { bytes, notes }) => sum + (notes.isReplaced ? 0 : bytes), 0)
     return need === 'urgent' ? spare : Math.min(spare, (total * share) / 100 - used)
   }
 
@@ -88,11 +99,12 @@ export class RepositoryStore {
     if (await exists(join(root, machineMarks.persistFailed)))
       throw failure('/persist is not mounted', 'See `muster machine status`.')
     const lack = bytes - (await this.room(need))
-    if (lack > 0)
-      throw failure(
-        `no room for volume backups, which may take ${settings.share}% of the disk and leave ${settings.keepFree}% free`,
-        `Free ${bytesText(lack)} or more, or change muster.volumes.disk_share and keep_free.`,
-      )
+    if (lack <= 0) return
+    if (need === 'routine' && bytes > (await spaceAt(this.path, settings.keepFree)).spare) this.isShort = true
+    throw failure(
+      `no room for volume backups, which may take ${settings.share}% of the disk and leave ${settings.keepFree}% free`,
+      `Free ${bytesText(lack)} or more, or change muster.volumes.disk_share and keep_free.`,
+    )
   }
 }
 

@@ -15,6 +15,8 @@ export interface Copy {
   /** The name of a node, or the kind of an off-site target. */
   readonly place: string
   readonly holder?: NodeId
+  /** A restore may still try it, but it protects nothing. */
+  readonly isDamaged?: boolean | undefined
   readonly offsite?: Report['repositories'][number]['offsite']
 }
 
@@ -29,6 +31,9 @@ export interface Survey {
 
 export class Surveyor {
   readonly #parts: Parts
+  #begun = 0
+  #kept = 0
+  /** Of those that have ended, the one that began last. */
   last: Survey | undefined
 
   constructor(parts: Parts) {
@@ -36,27 +41,31 @@ export class Surveyor {
   }
 
   async take(): Promise<Survey> {
+    const serial = ++this.#begun
     const asked = this.#parts.peers.all.filter(({ isConnected }) => isConnected)
     const all = (await Promise.all(asked.map((peer) => this.#ask(peer).catch(() => [])))).flat()
-    this.last = {
+    const survey = {
       nodes: all.flatMap(({ nodes }) => nodes),
       directories: all.flatMap(({ directories }) => directories),
       copies: all.flatMap(({ copies }) => copies),
     }
-    return this.last
+    if (serial > this.#kept) [this.last, this.#kept] = [survey, serial]
+    return survey
   }
 
   async #ask(peer: Peer): Promise<Survey> {
     const { peers, time, crypto, store } = this.#parts
     const work = { signal: timeout(time, surveyMs), report: () => undefined }
     const { spareBytes, directories, repositories } = await peers.ask(peer.id, 'report', null, work)
-    const known = [...store.all, ...(this.last?.copies ?? [])].map(({ catalog }) => catalog)
+    // An owner can sign two catalogs with one serial, so one node's must not pass for another's.
+    const before = this.last?.copies.filter(({ holder }) => holder === peer.id) ?? []
+    const known = [...store.all, ...before].map(({ catalog }) => catalog)
     const copies: Copy[] = []
-    for (const { id, serial, offsite } of repositories) {
+    for (const { id, serial, offsite, isDamaged } of repositories) {
       const catalog =
         known.find((one) => one?.id === id && one.serial === serial) ??
         readCatalog(await peers.ask(peer.id, 'catalog', { id }, work).catch(() => ''), crypto)
-      if (catalog) copies.push({ catalog, place: peer.name, holder: peer.id, offsite })
+      if (catalog) copies.push({ catalog, place: peer.name, holder: peer.id, offsite, isDamaged })
     }
     return {
       nodes: [{ ...peer, spareBytes }],
@@ -76,11 +85,13 @@ export function backupOf(
 /** The newest first. */
 export function backupsOf(copies: readonly Copy[]): readonly VolumeBackup[] {
   const found = new Map<string, VolumeBackup>()
-  for (const { catalog, place, offsite = {} } of copies)
+  for (const { catalog, place, isDamaged, offsite = {} } of copies)
     for (const snapshot of backupsIn(catalog)) {
       const key = catalog.id + snapshot.id
       const outside = Object.keys(offsite).filter((kind) => offsite[kind]! >= snapshot.takenAt)
-      const places = [...new Set([...(found.get(key)?.places ?? []), place, ...outside])].toSorted()
+      const places = [
+        ...new Set([...(found.get(key)?.places ?? []), isDamaged ? `${place} (damaged)` : place, ...outside]),
+      ].toSorted()
       found.set(key, { ...backupOf(catalog, snapshot), places })
     }
   return [...found.values()].toSorted((a, b) => b.takenAt - a.takenAt)
@@ -100,4 +111,19 @@ export function servedDirectories(
 
 export function lastGeneration(survey: Survey, volume: string): number {
   return Math.max(0, ...servedDirectories(survey, volume).map(({ generation }) => generation))
+}
+
+/** The last generation that a server reports, or two nodes do. A single worker could have made its own up. */
+export function provenGeneration({ nodes, directories, copies }: Survey, volume: string): number {
+  const reportedBy = ({ id }: Peer): number =>
+    lastGeneration(
+      {
+        nodes,
+        directories: directories.filter(({ peer }) => peer.id === id),
+        copies: copies.filter(({ holder }) => holder === id),
+      },
+      volume,
+    )
+  const [, second = 0] = nodes.map(reportedBy).toSorted((a, b) => b - a)
+  return Math.max(second, ...nodes.filter(({ isServer }) => isServer).map(reportedBy))
 }

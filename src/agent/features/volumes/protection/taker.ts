@@ -16,21 +16,29 @@ import { lacksFile, type Repository } from './repository.ts'
 import { failure, faultOf, watched, type Work } from '../work.ts'
 
 const roomCheckMs = 1_000
+/** Each reads what has changed during the one before. */
+const draftsMax = 3
+/** Linux writes a dirty page back after about 30 s. */
+const writebackSeconds = 120
 
 /** `draft` and `final` are the two passes of a move: while the pods run, and of the directory that it holds. */
 export type Purpose = 'scheduled' | 'requested' | 'draft' | 'final'
 
 interface Pass {
+  /** Why there is only a draft, on which the next attempt builds. */
+  readonly error?: Error
   readonly takenAt: number
   readonly snapshots: readonly { readonly id: string; readonly bytes: number }[]
 }
 
-/** Writes this node's own repositories. It only ever reads a volume. Callers hold the locks of the volumes. */
+/** Writes this node's own repositories. In a volume, it changes only access times. Callers hold the locks of the volumes. */
 export class Taker {
   readonly #parts: Parts
   readonly #copies: Copies
   readonly #hooks: Hooks
   readonly #caughtUp: Promise<unknown>
+  /** The second at which a move began to read a volume. */
+  readonly #draftedAt = new Map<string, number>()
 
   constructor(parts: Parts, copies: Copies) {
     this.#parts = parts
@@ -62,7 +70,7 @@ export class Taker {
     return wrapFileKey(Buffer.from((await this.open(repository)).password), reader)
   }
 
-  /** Takes snapshots of these volumes, all of one moment. After a failure, the repositories are as they were. */
+  /** Takes snapshots of these volumes, all of one moment. After a failure, the backups are as they were. */
   async take(volumes: readonly LocalVolume[], purpose: Purpose, work: Work): Promise<readonly Taken[]> {
     const { store, tools, time, directories, signal: stopped } = this.#parts
     const need = purpose === 'draft' || purpose === 'final' ? 'urgent' : 'routine'
@@ -70,6 +78,7 @@ export class Taker {
     const jobs: SnapshotJob[] = []
     work.report(`backing up ${volumes.map(({ claim }) => claim).join(', ')}`)
     await this.#caughtUp
+    for (const { name } of volumes) await store.replaceOthers(name, this.current(name)?.id)
     await store.reserve(0, need)
     for (const volume of volumes) {
       const directory = directories.onDisk(purpose === 'final' ? 'held' : 'live', volume.path)
@@ -80,7 +89,8 @@ export class Taker {
       if (last?.kind !== 'transit' && last?.takenAt === this.#second())
         await time.sleep(1_000 - (time.wallMs() % 1_000))
       repositories.push(repository)
-      jobs.push({ repository: await this.open(repository), directory, parent: last?.id })
+      const parent = (await this.#mayTrustTimes(volume, directory, purpose)) ? last?.id : undefined
+      jobs.push({ repository: await this.open(repository), directory, parent })
     }
     const checkRoom = async (): Promise<void> => {
       for (const repository of repositories) await repository.present()
@@ -93,7 +103,7 @@ export class Taker {
       const taken: Taken[] = []
       for (const [at, volume] of volumes.entries()) {
         const { id, bytes } = pass.snapshots[at]!
-        const isBackup = purpose !== 'draft' && policyOf(volume.annotations).isOn
+        const isBackup = purpose !== 'draft' && !pass.error && policyOf(volume.annotations).isOn
         const catalog = await this.#publish(repositories[at]!, {
           id,
           // The holes of sparse files need no room in a restore.
@@ -104,7 +114,9 @@ export class Taker {
           kind: isBackup ? (purpose === 'scheduled' ? purpose : 'requested') : 'transit',
         })
         taken.push({ catalog, snapshot: id })
+        if (purpose === 'draft') this.#draftedAt.set(volume.name, pass.takenAt)
       }
+      if (pass.error) throw pass.error
       return taken
     } catch (error) {
       for (const repository of repositories)
@@ -120,8 +132,12 @@ export class Taker {
     await this.#publish(repository)
     await repository.note({ isPruning: true })
     await tools.prune(await this.open(repository), (await store.room('urgent')) / 2, signal)
+    await this.#endPruning(repository)
+  }
+
+  async #endPruning(repository: Repository): Promise<void> {
     await this.#publish(repository)
-    await repository.note({ isPruning: false, prunedAt: store.clock })
+    await repository.note({ isPruning: false, prunedAt: this.#parts.store.clock })
   }
 
   /** Keeps a damaged repository for what it still has. The next backup begins a new one. */
@@ -137,17 +153,32 @@ export class Taker {
   async #usable(volume: string, work: Work): Promise<Repository | undefined> {
     const repository = this.current(volume)
     if (repository === undefined) return undefined
-    const { isPruning } = repository.notes
     try {
-      await (isPruning
+      await (repository.notes.isPruning
         ? this.prune(repository, work)
         : this.#copies.complete(repository.catalog!, work, { need: 'urgent' }))
-      return repository
     } catch (error) {
-      if (work.signal.aborted || !(isPruning || faultOf(error).detail.includes(lacksFile))) throw error
-      await this.abandon(repository, error)
-      return undefined
+      work.signal.throwIfAborted()
+      if (repository.notes.isPruning) {
+        const damage = await this.#parts.tools.check(await this.open(repository), work.signal)
+        await (damage === undefined
+          ? this.#endPruning(repository)
+          : this.abandon(repository, failure(damage)))
+      } else if (faultOf(error).detail.includes(lacksFile)) await this.abandon(repository, error)
+      else throw error
     }
+    return this.current(volume)
+  }
+
+  /**
+   * A write through mmap changes a file's times only if its page was clean. So a move's draft reads every file, and its
+   * final pass also those that may have had dirty pages then.
+   */
+  async #mayTrustTimes({ name }: LocalVolume, directory: string, purpose: Purpose): Promise<boolean> {
+    if (purpose !== 'final') return purpose !== 'draft'
+    const draftedAt = this.#draftedAt.get(name)
+    this.#draftedAt.delete(name)
+    return draftedAt !== undefined && this.#parts.tools.markChanged(directory, draftedAt - writebackSeconds)
   }
 
   async #create({ name: volume, claim, shape }: LocalVolume, { signal }: Work): Promise<Repository> {
@@ -155,6 +186,7 @@ export class Taker {
     const { operators } = peers
     for (const old of store.all)
       if (old.catalog?.volume === volume && old.notes.readers) await old.note({ readers: undefined })
+    await store.replaceOthers(volume, undefined)
     // With the claim in it, an operator's computer knows which password it passes on.
     const password = `${claim}:${randomBytes(32).toString('hex')}`
     const path = join(store.path, `scratch-${volume}`)
@@ -172,7 +204,10 @@ export class Taker {
     await rename(path, join(store.path, repositoryId(origin)))
     await syncPath(store.path)
     const repository = store.ensure(repositoryId(origin))
-    await repository.publish({ ...origin, node: peers.nameOf(self), shape: shape!, snapshots: [] }, crypto)
+    await repository.publish(
+      { ...origin, network: peers.network, node: peers.nameOf(self), shape: shape!, snapshots: [] },
+      crypto,
+    )
     await repository.note({ readers: [], prunedAt: store.clock })
     return repository
   }
@@ -186,7 +221,7 @@ export class Taker {
     return (await repository.publish({ ...before, snapshots }, crypto)).signed
   }
 
-  /** A first pass reads while the pods run. The second, while they are frozen, reads only the files that changed since. */
+  /** Drafts read while the pods run. The last pass, while they are frozen, reads only the files that changed since. */
   async #snapshot(
     volumes: readonly LocalVolume[],
     jobs: readonly SnapshotJob[],
@@ -204,30 +239,45 @@ export class Taker {
       some: readonly SnapshotJob[],
       users: readonly VolumeUser[],
       isDraft = false,
-    ): Promise<Pass> => {
+    ): Promise<Pass | undefined> => {
       const takenAt = this.#second()
       const snapshots = await tools.snapshot(some, {
         signal,
         isDraft,
         ...(users.length > 0 && { pause: { users, seconds } }),
       })
-      if (snapshots !== 'too-slow') return { takenAt, snapshots }
-      throw failure(
+      return snapshots === 'too-slow' ? undefined : { takenAt, snapshots }
+    }
+    if (purpose === 'draft') return (await pass(jobs, [], true))!
+    let draft: Pass | undefined
+    const next = (): readonly SnapshotJob[] =>
+      jobs.map((job, at) => ({
+        ...job,
+        parent: policies[at]!.rereads ? undefined : (draft?.snapshots[at]!.id ?? job.parent),
+      }))
+    const giveUp = (): Pass => {
+      const error = failure(
         `the files of ${claims} are too many, or those that change too large, for a pause of ${seconds} s`,
         'Allow more with the annotation muster/backup-pause, or set that to 0s and write a dump in muster/backup-pre.',
       )
+      if (draft === undefined) throw error
+      return { ...draft, error }
     }
-    if (purpose === 'draft') return pass(jobs, [], true)
-    const needsDraft = (await usersOf(paused)).length > 0
-    const next: SnapshotJob[] = []
-    for (const [at, job] of jobs.entries()) {
-      const parent = needsDraft ? (await pass([job], [], true)).snapshots[0]!.id : job.parent
-      next.push({ ...job, parent: policies[at]!.rereads ? undefined : parent })
+    let needsDraft = (await usersOf(paused)).length > 0
+    for (let round = 0; needsDraft && round < draftsMax; round++) {
+      const [startedAt, takenAt] = [time.now(), this.#second()]
+      const snapshots = []
+      for (const job of next()) snapshots.push(...(await pass([job], [], true))!.snapshots)
+      draft = { takenAt, snapshots }
+      needsDraft = time.now() - startedAt > seconds * 1_000
     }
+    // A frozen pass may be faster, so one that was asked for is tried.
+    if (needsDraft && purpose === 'scheduled') return giveUp()
     return this.#hooks.around(volumes, await usersOf(volumes), async () => {
       const users = await usersOf(paused)
       const startedAt = time.now()
-      const result = await pass(next, users)
+      const result = await pass(next(), users)
+      if (result === undefined) return giveUp()
       if (users.length > 0)
         logger.info(
           { reason: 'VolumePaused' },

@@ -4,10 +4,10 @@ import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts
 import { backupsIn, type Catalog } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import type { Parts } from './parts.ts'
-import type { Repository } from './repository.ts'
+import { lacksFile, type Repository } from './repository.ts'
 import type { Survey } from './survey.ts'
 import type { Taker } from './taker.ts'
-import type { Work } from '../work.ts'
+import { failure, faultOf, type Work } from '../work.ts'
 
 type UpkeepParts = Parts & { readonly taker: Taker; readonly copies: Copies }
 
@@ -16,9 +16,12 @@ export async function keepUp(parts: UpkeepParts, survey: Survey, work: Work): Pr
   const { store, locks, inventory } = parts
   const volumes = await inventory.current()
   const errors: unknown[] = []
+  const { isShort } = store
+  store.isShort = false
   for (const repository of store.all)
     await locks
       .hold([repository.catalog?.volume ?? ''], work.signal, async () => {
+        if (isShort && isSpare(parts, repository, survey)) return remove(parts, repository)
         if (volumes && (await expire(parts, repository, volumes, survey))) return
         if (repository.catalog) await maintain(parts, repository, repository.catalog, work)
       })
@@ -36,9 +39,10 @@ export function isSuperseded(
   if (volume === undefined) return true
   const owner = nodes.find(({ name }) => name === volume.node)?.id
   const last = backupsIn(catalog).at(-1)
-  return copies.some(({ catalog: other, holder }) => {
+  return copies.some(({ catalog: other, holder, isDamaged }) => {
     const heir = backupsIn(other).at(-1)
     return (
+      !isDamaged &&
       other.owner === owner &&
       other.id !== catalog.id &&
       (holder !== owner || nodes.length === 1) &&
@@ -48,12 +52,25 @@ export function isSuperseded(
   })
 }
 
+/** Whether it is another node's replaced repository, which its owner or a server keeps. Servers yield by id, so one copy stays. */
+function isSpare({ self, peers }: Parts, { catalog, notes }: Repository, { copies }: Survey): boolean {
+  if (!notes.isReplaced || catalog === undefined || catalog.owner === self) return false
+  return copies.some(
+    ({ catalog: other, holder = '', isDamaged }) =>
+      other.id === catalog.id &&
+      other.serial >= catalog.serial &&
+      !isDamaged &&
+      (holder === catalog.owner || (peers.find(holder)?.isServer && (!peers.own?.isServer || holder < self))),
+  )
+}
+
 async function expire(
-  { store, logger }: Parts,
+  parts: Parts,
   repository: Repository,
   volumes: readonly LocalVolume[],
   survey: Survey,
 ): Promise<boolean> {
+  const { store } = parts
   const { catalog, notes } = repository
   // One whose catalog is unreadable may still have backups.
   const isTransit = catalog !== undefined && backupsIn(catalog).length === 0
@@ -62,12 +79,16 @@ async function expire(
   if (unusedSince !== notes.unusedSince) await repository.note({ unusedSince })
   if (unusedSince === undefined || store.clock - unusedSince < (isTransit ? weekSeconds : monthSeconds))
     return false
+  await remove(parts, repository)
+  return true
+}
+
+async function remove({ store, logger }: Parts, repository: Repository): Promise<void> {
   await store.delete(repository)
   logger.info(
     { reason: 'VolumeBackupsExpired' },
-    `deleted the unused repository ${repository.id} of ${catalog?.claim ?? 'a volume'}`,
+    `deleted the unused repository ${repository.id} of ${repository.catalog?.claim ?? 'a volume'}`,
   )
-  return true
 }
 
 async function maintain(
@@ -80,20 +101,30 @@ async function maintain(
   const { checkedAt, prunedAt = 0, isPruning, isSuspect } = repository.notes
   const isCurrent = taker.current(catalog.volume) === repository
   if (isPruning) return taker.prune(repository, work)
-  // The first check is after an hour.
-  if (checkedAt === undefined) return repository.note({ checkedAt: store.clock - weekSeconds + hourSeconds })
+  const moving = parts.precedence.beginUpkeep(catalog.volume)
+  if (moving.aborted) return
+  const checkIn = (seconds: number): Promise<void> =>
+    repository.note({ checkedAt: store.clock - weekSeconds + seconds })
+  if (checkedAt === undefined) return checkIn(hourSeconds)
   const isCheckDue = isSuspect === true || store.clock - checkedAt >= weekSeconds
   const isPruneDue = isCurrent && store.clock - prunedAt >= daySeconds
   if (!isCheckDue && !isPruneDue) return
   try {
-    await copies.complete(catalog, work, { need: 'urgent', isThorough: isCheckDue })
-    if (isCheckDue && isCurrent) await restoreOnTrial(parts, repository, catalog, work)
+    const check = { ...work, signal: AbortSignal.any([work.signal, moving]) }
+    await copies.complete(catalog, check, { need: 'urgent', isThorough: isCheckDue })
+    if (isCheckDue && isCurrent) await restoreOnTrial(parts, repository, catalog, check)
   } catch (error) {
     work.signal.throwIfAborted()
+    if (moving.aborted) return
+    if (!faultOf(error).detail.includes(lacksFile)) {
+      // A full disk or a killed restic says nothing about the repository.
+      if (isCheckDue) await checkIn(daySeconds)
+      throw error
+    }
     await taker.abandon(repository, error)
   }
   if (isCheckDue) await repository.note({ checkedAt: store.clock, isSuspect: false })
-  if (isPruneDue && !repository.notes.isDamaged) await taker.prune(repository, work)
+  if (isPruneDue && !moving.aborted && !repository.notes.isDamaged) await taker.prune(repository, work)
 }
 
 /** Decrypts all backups. If there is room, it also restores the last one. */
@@ -106,7 +137,8 @@ async function restoreOnTrial(
   const last = backupsIn(catalog).at(-1)
   if (last === undefined) return
   const open = await taker.open(repository)
-  await tools.check(open, signal)
+  const damage = await tools.check(open, signal)
+  if (damage !== undefined) return taker.abandon(repository, failure(damage))
   const hasRoom = last.bytes < (await store.room('routine'))
   const target = join(store.path, 'scratch-trial')
   try {

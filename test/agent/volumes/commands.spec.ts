@@ -1,0 +1,84 @@
+// Proves that commands warn of every volume that they leave behind, and ask before they use data on a node's word.
+import { expect, it } from 'vitest'
+import { streamLines } from '../../../src/agent/api/respond.ts'
+import type { VolumeChange } from '../../../src/api/volume-resources.ts'
+import { leave } from '../../../src/client/leave.ts'
+import { Session } from '../../../src/client/session.ts'
+import { changeVolumes, recoverVolumes } from '../../../src/client/volume-data.ts'
+import { backupOf } from '../../../src/agent/features/volumes/protection/survey.ts'
+import { realTime } from '../../../src/system/time.ts'
+import { serveRoutes } from '../../support/controllers.ts'
+import { catalogOf, claim, newNode, pathOf, volumeOn } from './rig.ts'
+
+const node = newNode('h1')
+const catalog = catalogOf(node, 0)
+const backup = backupOf(catalog, catalog.snapshots[0]!)
+const list = {
+  source: 'cluster',
+  hasBackups: true,
+  items: [{ ...volumeOn(node), state: 'available', protection: 'protected', backup }],
+}
+
+/** Its operator declines, with the text of the review. */
+async function newSession(routes: object, change: Partial<VolumeChange> = {}) {
+  const result = { digest: '', to: 'h2', toId: node.id, changes: [{ claim, from: 'h1', ...change }] }
+  const socket = await serveRoutes({
+    'GET /v1/volumes': () => list,
+    'GET /v1/status': () => ({ assignment: { name: 'h1' } }),
+    'POST /v1/volumes/proposal': (_: unknown, response: never) =>
+      streamLines(response, realTime, async (send) => void send({ kind: 'Done', result } as never)),
+    ...routes,
+  } as never)
+  const warnings: string[] = []
+  const session = new Session(
+    {
+      socket,
+      destination: undefined,
+      key: () => Promise.reject(new Error('not asked')),
+      confirm: ({ text }) => Promise.reject(new Error(text)),
+    },
+    { onEvent: (event) => void (event.type === 'warning' && warnings.push(event.message)) },
+  )
+  return { session, warnings }
+}
+
+it.each([
+  [{ reason: 'Leaving' }, ['this strands the volume shop/db']],
+  [{ reason: 'Draining' }, ['if their move fails: shop/db']],
+  [{ reason: 'Leaving', stranded: ['no node fits'] }, ['no node fits']],
+  [{ reason: 'Leaving', stranded: [] }, []],
+])('leave warns unless the volumes have moved: %j', async (answer, expected) => {
+  const { session, warnings } = await newSession({ 'POST /v1/leave': () => answer })
+  await leave(session, { wait: false })
+  expect(warnings).toEqual(expected.map((text) => expect.stringContaining(text)))
+})
+
+it.each([
+  ['reports as its current data', { directory: { path: pathOf(9), isEarlier: false } }],
+  ['has set aside', { directory: { path: pathOf(0), isEarlier: true } }],
+  ['thief, which is banned', { backup, signer: { id: 'thief', state: 'banned' } }],
+] as const)('a move asks first: %s', async (text, change) => {
+  const { session } = await newSession({}, change)
+  await expect(changeVolumes(session, 'move', [claim], {})).rejects.toThrow(text)
+})
+
+it.each([{ isForced: true }, { from: 'h3', signer: { id: '', state: 'unreachable' } }] as const)(
+  'recover rewinds only the volume of a lost node: %j',
+  async (change) => {
+    const { session, warnings } = await newSession({}, { backup, ...change })
+    for (const lost of [[], ['h1']]) await recoverVolumes(session, lost, {})
+    expect(warnings).toEqual(
+      ['h1 is unreachable, and may return', 'gets the backup'].map((text) => expect.stringContaining(text)),
+    )
+  },
+)
+
+it('recover retries the list, and says if this node cannot restore volumes', async () => {
+  let calls = 0
+  const { session, warnings } = await newSession({
+    'GET /v1/volumes': () =>
+      calls++ === 0 ? Promise.reject(new Error('busy')) : { ...list, hasBackups: false },
+  })
+  await recoverVolumes(session, [], {})
+  expect(warnings).toEqual([expect.stringContaining('lacks restic')])
+})

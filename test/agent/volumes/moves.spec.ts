@@ -1,0 +1,284 @@
+// Proves which data a move or a restore takes, where it goes, and that a node that leaves is neither stuck nor silent.
+import { Readable } from 'node:stream'
+import { expect, it, vi } from 'vitest'
+import type { KubeRequest } from '../../../src/adapters/k3s/kube-api.ts'
+import { VolumeObjects } from '../../../src/adapters/k3s/volume-objects.ts'
+import { volumesProtected } from '../../../src/agent/features/volumes/condition.ts'
+import type { Catalog } from '../../../src/agent/features/volumes/protection/catalog.ts'
+import { Departure } from '../../../src/agent/features/volumes/protection/departure.ts'
+import type { Operation } from '../../../src/agent/features/volumes/protection/journal.ts'
+import { Operations } from '../../../src/agent/features/volumes/protection/operations.ts'
+import { plan } from '../../../src/agent/features/volumes/protection/planner.ts'
+import { settlingOf } from '../../../src/agent/features/volumes/protection/settle.ts'
+import {
+  type Copy,
+  type FoundDirectory,
+  Surveyor,
+} from '../../../src/agent/features/volumes/protection/survey.ts'
+import type { VolumeIntent } from '../../../src/api/volume-resources.ts'
+import { MusterError } from '../../../src/errors/index.ts'
+import { silent } from '../../support/controllers.ts'
+import { VirtualTime } from '../../support/virtual-time.ts'
+import {
+  catalogOf,
+  claim,
+  copyOn,
+  directoryOn,
+  name,
+  newNode,
+  pathOf,
+  peersOf,
+  volumeOn,
+  work,
+} from './rig.ts'
+
+const [server, a, b, gone] = [newNode('server', true), newNode('a'), newNode('b'), newNode('gone')]
+const [second, third] = [name.replaceAll('a', 'b'), name.replaceAll('a', 'c')]
+
+function podOn(nodeName: string, claimName = 'db', affinity = {}): object {
+  const metadata = {
+    namespace: 'shop',
+    name: claimName,
+    labels: { app: 'db' },
+    ownerReferences: [{ controller: true }],
+  }
+  return {
+    metadata,
+    spec: {
+      nodeName,
+      affinity,
+      tolerations: [{ operator: 'Exists' }],
+      volumes: [{ persistentVolumeClaim: { claimName } }],
+    },
+  }
+}
+
+function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
+  const [nodes, time] = [[server, a, b], new VirtualTime()]
+  const survey = { nodes, directories: [] as FoundDirectory[], copies: [] as Copy[] }
+  const world = {
+    offsite: [] as Catalog[],
+    banned: [] as string[],
+    pods: [] as object[],
+    cordoned: '',
+    eviction: 201,
+    journal: '',
+    log: [] as string[],
+  }
+  const ask = async (_: unknown, { path, method }: KubeRequest) => {
+    if (method === 'DELETE') world.log.push('delete pod')
+    const items = path.includes('/pods')
+      ? world.pods
+      : nodes.map(({ name: host }) => ({
+          metadata: { name: host, labels: { host } },
+          spec: { taints: host === world.cordoned ? [{ key: 'node.kubernetes.io/unschedulable' }] : [] },
+          status: { conditions: [{ type: 'Ready', status: 'True' }] },
+        }))
+    return { status: path.endsWith('eviction?dryRun=All') ? world.eviction : 200, body: { items } }
+  }
+  const objects = Object.assign(new VolumeObjects({ ask } as never), {
+    volumeOf: async (wanted: string) => volumes.find((one) => one.claim === wanted)?.name,
+    journal: async () => ({ text: world.journal, version: '' }),
+    writeJournal: async (text: string) => Boolean((world.journal = text)),
+    point: vi.fn<() => Promise<void>>(),
+  })
+  const taken = { catalog: catalogOf(a, 0).signed, snapshot: '' }
+  const respond = async (_: string, kind: string, { step = kind }: { step?: string }) => {
+    world.log.push(step)
+    return kind === 'release' ? [taken] : taken
+  }
+  const bucket = {
+    kind: 's3',
+    folders: async () => Object.keys(world.offsite),
+    get: (file: string) => Readable.from([Buffer.from(world.offsite[Number(file.split('/')[2])]!.signed)]),
+  }
+  const parts = {
+    ...work,
+    self: server.id,
+    crypto: server.crypto,
+    time,
+    objects,
+    logger: silent,
+    peers: peersOf(nodes, { banned: world.banned, ask: respond }),
+    inventory: { known: volumes, current: async () => volumes },
+    targets: () => [bucket],
+  } as never
+  const credentials = { accessKeyId: '', secretAccessKey: '' }
+  const propose = async (action: VolumeIntent['action'], fromVolume?: string) =>
+    (await plan(
+      parts,
+      survey,
+      { id: '0'.repeat(32), intent: { action, claims: [claim], credentials, fromVolume } },
+      work,
+    ))!
+  const operations = new Operations(parts, { last: survey, take: async () => survey } as never)
+  const leave = async () => {
+    survey.directories.push(
+      ...volumes.map(({ name: volume, path }) => ({ ...directoryOn(a, 0), volume, path })),
+    )
+    const outcome = operations.evacuate({ claim, drainMs: 60_000 }, a.id, work).catch(String)
+    await time.pass(1)
+    return { outcome }
+  }
+  return {
+    world,
+    survey,
+    time,
+    objects,
+    propose,
+    operations,
+    leave,
+    operation: () => JSON.parse(world.journal) as Operation,
+  }
+}
+
+it('moves a volume again that has come back during the drain, and reports the last backup of one that stays', async () => {
+  let volume = volumeOn(a)
+  const departure = new Departure({
+    peers: peersOf([a, b]) as never,
+    inventory: { known: [], current: async () => [volume] },
+    evacuate: async (wanted) => {
+      if (volume.path === pathOf(2)) throw new Error('no node fits')
+      volume = wanted ? volumeOn(b, 1) : volumeOn(a, 2)
+    },
+    backUp: () => Promise.reject(new Error('no room')),
+  })
+  await departure.move(work)
+  expect(await departure.finish(work)).toEqual([
+    'this strands the volume shop/db: no node fits. Its last backup failed: no room.',
+  ])
+})
+
+it.each(['banned', 'unknown'])(
+  'prefers what peers hold to the upload of a node that is %s',
+  async (state) => {
+    const { world, survey, propose } = newSite(volumeOn(gone))
+    if (state === 'banned') world.banned.push(gone.id)
+    survey.copies.push(copyOn(a, catalogOf(gone, 0)))
+    world.offsite.push(catalogOf(state === 'banned' ? gone : newNode('gone'), 999, 9))
+    expect((await propose('move')).changes).toMatchObject([
+      { backup: { takenAt: 1 }, signer: { id: gone.id, state } },
+    ])
+  },
+)
+
+it("restores a claim's own volume, although another has a later backup", async () => {
+  const { world, propose } = newSite(volumeOn(a))
+  world.offsite.push(catalogOf(gone, 0), catalogOf(a, 0, 9, second))
+  expect((await propose('restore')).changes[0]?.backup?.volume).toBe(name)
+})
+
+it("has the operator choose another site's volume, or one of several", async () => {
+  const { world, propose } = newSite()
+  const chosen = async (volume?: string) => (await propose('restore', volume)).changes[0]?.backup?.volume
+  world.offsite.push(catalogOf(gone, 0, 9, third, 'theirs'))
+  await expect(chosen()).rejects.toThrow(`another site: ${third}`)
+  world.offsite.push(catalogOf(gone, 0))
+  expect(await chosen()).toBe(name)
+  world.offsite.push(catalogOf(a, 0, 5, second))
+  await expect(chosen()).rejects.toThrow('several volumes')
+  expect([await chosen(name), await chosen(third)]).toEqual([name, third])
+})
+
+it("takes outdated data from its pods, but not on one worker's word", async () => {
+  const { world, survey, operations, propose } = newSite(volumeOn(a))
+  world.pods.push(podOn('a'))
+  survey.directories.push(directoryOn(a, 0), directoryOn(b, 1))
+  await operations.reconcile()
+  expect(world.log).toEqual([])
+  survey.copies.push(copyOn(server, catalogOf(b, 1)))
+  await operations.reconcile()
+  expect(world.log).toEqual(['delete pod', 'set-aside', 'delete pod'])
+  expect((await propose('move')).changes[0]?.directory).toEqual({ path: pathOf(1), isEarlier: false })
+})
+
+it('offers the source of a move whose target has died, under a new generation', async () => {
+  const volume = { ...volumeOn(gone, 1), annotations: { 'muster/backup': 'false' } }
+  const { survey, propose } = newSite(volume)
+  survey.directories.push(directoryOn(a, 0, 'held'))
+  expect(await propose('move')).toMatchObject({
+    to: { name: 'a' },
+    items: [{ earlier: pathOf(0), path: pathOf(2) }],
+  })
+  expect(settlingOf(survey.directories[0]!, [volume], survey)).toBe('set-aside')
+})
+
+it('moves no volume next to a replica that repels its pod, or to a cordoned node', async () => {
+  const { world, survey, propose } = newSite(volumeOn(a))
+  const term = { topologyKey: 'host', labelSelector: { matchLabels: { app: 'db' } } }
+  world.pods.push(
+    podOn('a', 'db', { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } }),
+    podOn('server', 'replica'),
+  )
+  survey.directories.push(directoryOn(a, 0))
+  expect((await propose('move')).to.name).toBe('b')
+  world.cordoned = 'b'
+  await expect(propose('move')).rejects.toThrow('cannot run')
+})
+
+it('keeps the idle claims of a namespace together', async () => {
+  const other = (volume: string, owner: string) => ({
+    ...volumeOn(a),
+    name: volume,
+    claim: owner,
+    path: pathOf(0, volume),
+  })
+  const { leave, operation } = newSite(volumeOn(a), other(second, 'shop/log'), other(third, 'mail/log'))
+  await leave()
+  expect(operation().items.map((item) => item.claim)).toEqual([claim, 'shop/log'])
+})
+
+it.each([
+  [201, 5_000],
+  [429, 35_000],
+])('waits for a disruption budget, at most as long as a drain (then %i)', async (status, ms) => {
+  const { world, time, leave, operations, operation } = newSite(volumeOn(a))
+  Object.assign(world, { pods: [podOn('a')], eviction: 429 })
+  await leave()
+  void operations.reconcile()
+  await time.pass(30_000)
+  expect(operation()).toMatchObject({
+    phase: 'copy',
+    message: 'waiting for the disruption budget of shop/db',
+  })
+  world.eviction = status
+  await time.pass(ms)
+  expect(operation().phase).toBe('done')
+})
+
+it.each([new Error('denied'), new MusterError('ERR_NOT_READY', { detail: 'a webhook is down' })])(
+  'stops waiting for a move that Kubernetes keeps refusing: %s',
+  async (error) => {
+    const { objects, time, leave, operations, operation } = newSite(volumeOn(a))
+    objects.point.mockRejectedValue(error)
+    const { outcome } = await leave()
+    for (let minute = 0; minute < 22; minute++)
+      await Promise.allSettled([operations.reconcile(), time.pass(60_000)])
+    expect([await Promise.race([outcome, Promise.resolve('waiting')]), operation().phase]).toEqual([
+      expect.stringContaining('is stuck'),
+      'undo',
+    ])
+  },
+)
+
+it('keeps the survey that began last', async () => {
+  const slow = Promise.withResolvers<number>()
+  const answers = [slow.promise, 2]
+  const ask = async () => ({ spareBytes: await answers.shift(), directories: [], repositories: [] })
+  const surveyor = new Surveyor({
+    peers: peersOf([a], { ask }),
+    time: new VirtualTime(),
+    store: { all: [] },
+  } as never)
+  const first = surveyor.take()
+  await surveyor.take()
+  slow.resolve(1)
+  await first
+  expect(surveyor.last?.nodes[0]?.spareBytes).toBe(2)
+})
+
+it('says that a move off a filling disk needs room', () => {
+  expect(
+    volumesProtected([{ ...volumeOn(a), state: 'available', isFilling: true }], undefined)?.hint,
+  ).toContain('10% free')
+})
