@@ -62,6 +62,7 @@ function witness(names = port()) {
       network: port({ peers: () => [], nextCallInMs: () => undefined }),
       overlay: port({ state: () => ({ up: false, peers: [] }) }),
       distribution: port({ observe: async () => blank }),
+      volumeExchange: port(),
       kubernetes: { names, nodes: port(), probe: port() },
       backupFiles: createBackupFiles({ root, config: undefined, crypto, seed: identity.seed, logger }),
       subnetwork: { search: (_: AbortSignal, restart: () => void) => (start.restart = restart) },
