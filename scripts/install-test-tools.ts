@@ -2,6 +2,7 @@
 import { providePodTools } from '../src/lab/pod-tools.ts'
 import {
   longTestPackages,
+  provideHelm,
   provideMinio,
   providePackages,
   provideRestic,
@@ -9,6 +10,7 @@ import {
 } from '../test/support/tools.ts'
 
 await providePackages({ ...testPackages, ...(process.argv.includes('--long') ? longTestPackages : {}) })
+await provideHelm()
 await provideMinio()
 await provideRestic()
 await providePodTools(console.log)

@@ -94,7 +94,7 @@ Within \`muster/v1\`, fields are only ever added. An \`Instant\` is in milliseco
 /** docs/reference/api.md, from the route table, the methods of the client, and the types of both. */
 export function apiPage(): string {
   const clientTypes = declarationsOf(read('client/types.ts'))
-  const resources = ['resources', 'site-resources', 'volume-resources'].flatMap((name) =>
+  const resources = ['resources', 'site-resources', 'volume-resources', 'app-resources'].flatMap((name) =>
     declarationsOf(read(`api/${name}.ts`)),
   )
   const known = new Set([...clientTypes, ...resources].map(({ name }) => name))

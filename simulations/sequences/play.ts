@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { Violation } from './beliefs.ts'
 import { checkFolder } from './folder.ts'
 import { operations } from './operations/all.ts'
+import { checkApps } from './operations/apps.ts'
 import { bootstrap } from './operations/arrange.ts'
 import { shopRuns } from './operations/volumes.ts'
 import { Owner } from './owner.ts'
@@ -30,6 +31,7 @@ async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
     owner.step = step
     await operations[step.run](owner)
     if (site.shop) await shopRuns(owner).then(() => (site.shop!.accepted = undefined))
+    await checkApps(owner)
     if (site.folder !== '') await checkFolder(owner, owner.pick(owner.nodes))
   }
 }

@@ -6,13 +6,13 @@ import { mutatedSources } from '../mutants/apply.ts'
 import { cases } from './cases.ts'
 import { tours } from './generate.ts'
 import { mutants } from './mutants.ts'
-import { commandOperations, leftOut, volumeOperations } from './operations/names.ts'
+import { appOperations, commandOperations, leftOut, volumeOperations } from './operations/names.ts'
 import { Player, report } from './player.ts'
 
 test('every command is in the sequences, or is left out for a reason', () => {
   const names = commands.map(({ path, aliases = [] }) => [path, ...aliases].map((words) => words.join(' ')))
   const listed = [
-    ...[...commandOperations, ...volumeOperations].map((name) => name.split(',')[0]!),
+    ...[...commandOperations, ...volumeOperations, ...appOperations].map((name) => name.split(',')[0]!),
     ...Object.values(leftOut).flatMap((list) => list.split(/,\s+/)),
   ]
   const matches = (entry: string, spellings: readonly string[]): boolean =>

@@ -1,5 +1,6 @@
 import type { Backups, MachineSystem } from '../core/ports.ts'
 import type { Handlers } from './api/server.ts'
+import { type AppsFeature, appsFeature } from './features/apps/index.ts'
 import { backupsFeature } from './features/backups/index.ts'
 import { clockFeature } from './features/clock/index.ts'
 import { clusterFeature } from './features/cluster/index.ts'
@@ -7,6 +8,7 @@ import { encryptionFeature } from './features/encryption/index.ts'
 import { eventsFeature } from './features/events/index.ts'
 import { namesFeature } from './features/names/index.ts'
 import { netbootFeature } from './features/netboot/index.ts'
+import { nodeStatusFeature } from './features/node-status/index.ts'
 import { nodesFeature } from './features/nodes/index.ts'
 import { podsFeature } from './features/pods/index.ts'
 import { releasesFeature } from './features/releases/index.ts'
@@ -48,6 +50,17 @@ export async function createFeatures(context: Context): Promise<Features> {
     backups: backups.service,
     node: nodes.own,
     pods: pods.health,
+    changingApp: () => apps.changing(),
+  })
+  const isServing = (): boolean => nodes.reconciler.isServing
+  const apps: AppsFeature = appsFeature(context, {
+    isServing,
+    intake: releases.intake,
+    stageImage: (image, work) => releases.system.receive(image, work),
+    async backUp(namespace, signal) {
+      await backups.service.take(() => undefined, signal)
+      return volumes.backUpNamespace(namespace, signal)
+    },
   })
   const events = await eventsFeature(context)
   const features = assemble([
@@ -60,12 +73,14 @@ export async function createFeatures(context: Context): Promise<Features> {
     nodes,
     pods,
     releases,
+    apps,
     isWitness && (await import('./features/witness/index.ts')).witnessFeature(context),
     token,
     namesFeature(context),
     netbootFeature(context),
     events,
-    siteFeature(context, events, encryption),
+    nodeStatusFeature(context, events, isServing),
+    siteFeature(context, events, encryption, apps.items),
     clusterFeature(context, events),
     statusFeature(context, events, apiAddress),
     config.metrics &&

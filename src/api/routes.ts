@@ -1,3 +1,4 @@
+import type { AppDiff, AppList, AppRequestBody, AppUpload } from './app-resources.ts'
 import type { NetbootRequest, NetbootResource } from './netboot-resources.ts'
 import type {
   AccessResource,
@@ -178,6 +179,14 @@ export interface Routes {
   'POST /v1/backups': Stream<BackupEvent>
   /** Stores a backup file on this node for at least a day, for a restore. The id is the query; the body is the raw file. */
   'POST /v1/backups/import': Call<Resource<'ImportedBackup'>, BackupUpload>
+  /** The applications, with their wanted and running versions. */
+  'GET /v1/apps': Call<AppList>
+  /** Submits a signed request about an application. */
+  'POST /v1/apps': Call<AppList, AppRequestBody>
+  /** What that request would change. Only a server can tell. */
+  'POST /v1/apps/diff': Call<AppDiff, AppRequestBody>
+  /** Starts the upload of an application's release. The node responds with the chunks that it needs. */
+  'POST /v1/apps/upload': Stream<ReleaseEvent, AppUpload>
   /** Starts the upload of an image or a configuration. The node responds with the chunks that it needs. */
   'POST /v1/releases': Stream<ReleaseEvent, ReleasesRequest>
   /** Uploads one chunk that the node has asked for. The body is the raw bytes. */

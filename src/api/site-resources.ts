@@ -6,6 +6,7 @@ import type { MachineProtection } from '../core/model/protection.ts'
 import type { Admission } from '../core/model/access.ts'
 import type { MachineName, PlanSummary, Resource, RolloutItem, RolloutResource } from './resources.ts'
 import type { VolumeBackup } from './volume-resources.ts'
+import type { AppItem } from './app-resources.ts'
 
 // The resources that describe a whole site, as one node sees it. The rules of resources.ts apply. Texts come from other
 // nodes: show them as text.
@@ -170,6 +171,8 @@ export interface SiteResource extends Resource<'Site'> {
   readonly backups: SiteBackups | null
   readonly admission: Admission
   readonly pending: readonly SitePendingNode[]
+  /** Left out if there are none. */
+  readonly applications?: readonly AppItem[]
 }
 
 /** One change in a site. docs/reference/events.md lists the codes and their fields. */

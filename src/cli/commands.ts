@@ -2,6 +2,7 @@ import type { Command } from './command.ts'
 import { accessCommands } from './commands/access.ts'
 import { aboutCommands } from './commands/about.ts'
 import { agentCommand } from './commands/agent.ts'
+import { appCommands } from './commands/apps.ts'
 import { backupCommands } from './commands/backup.ts'
 import { machineCommands } from './commands/machine.ts'
 import { configCommands } from './commands/config.ts'
@@ -78,6 +79,7 @@ export const sections: readonly Section[] = [
     ...connectCommands,
   ),
   section('Change the cluster', ...rolloutCommands, ...configCommands, ...specCommands),
+  section('Run applications', ...appCommands),
   section('Manage nodes and access', ...nodeCommands, ...accessCommands),
   section(
     'Back up and recover',

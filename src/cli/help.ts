@@ -22,6 +22,7 @@ Inspect the cluster:
   kubeconfig    Print the admin kubeconfig
 
 Change the cluster:
+  app, stick    Build and apply applications; put updates on a USB stick
   rollout       Roll out an image to every node; show, pause, resume or abort it
   config        Create, validate, show or roll out the configuration
   spec, start   Change cluster-wide settings; bootstrap without missing nodes
@@ -52,8 +53,7 @@ Manage this machine:
   machine       Show its boot, images and disks; roll it back or reset it
   install       Install the OS to a disk
   upgrade       Upgrade only this machine
-  health        Check whether this boot is healthy
-  agent         Run the agent in the foreground
+  health, agent Check whether this boot is healthy; run the agent
 
 Other commands: connect, identity, relay, support, version, completion.
 Run \`muster COMMAND --help\` for subcommands, flags and examples.

@@ -1,3 +1,4 @@
+import type { AppDiff, AppItem, AppList } from '../api/app-resources.ts'
 import type { NetbootResource } from '../api/netboot-resources.ts'
 import type {
   AccessResource,
@@ -35,6 +36,8 @@ import type { SpecChange } from './spec-changes.ts'
 import { readDestination } from './ssh/destination.ts'
 import { RemoteAgent } from './ssh/remote-agent.ts'
 import type {
+  AppChangeOptions,
+  AppOptions,
   BackupConfigOptions,
   ChangeResult,
   ClientOptions,
@@ -555,6 +558,38 @@ export class MusterClient {
   async heal(options: HealOptions): Promise<HealResult> {
     const { heal } = await import('./recovery/heal.ts')
     return heal(this.#session(options), options)
+  }
+
+  // Run applications
+
+  /** The applications, with their wanted and running versions. */
+  async apps(options?: RequestOptions): Promise<AppList> {
+    const { listApps } = await import('./apps/requests.ts')
+    return listApps(this.#session(options))
+  }
+
+  /** Applies a release from a file or `oci:…`. Rejects with ERR_APP_FAILED if it does not become healthy. */
+  async applyApp(source: string, options: AppOptions = {}): Promise<AppItem> {
+    const { applyApp } = await import('./apps/requests.ts')
+    return applyApp(this.#session(options), source, options)
+  }
+
+  /** What applying a release would change. The node must be a server. */
+  async diffApp(source: string, options: AppOptions = {}): Promise<AppDiff> {
+    const { diffApp } = await import('./apps/requests.ts')
+    return diffApp(this.#session(options), source, options)
+  }
+
+  /** Goes back to the previous release and values. */
+  async rollBackApp(name: string, options: AppChangeOptions = {}): Promise<AppItem> {
+    const { rollBackApp } = await import('./apps/requests.ts')
+    return rollBackApp(this.#session(options), name, options)
+  }
+
+  /** Uninstalls an application, and keeps its volumes. */
+  async removeApp(name: string, options: AppChangeOptions = {}): Promise<AppItem> {
+    const { removeApp } = await import('./apps/requests.ts')
+    return removeApp(this.#session(options), name, options)
   }
 
   // Disconnect

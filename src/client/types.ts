@@ -81,6 +81,8 @@ export type ClientEvent =
   | { readonly type: 'draining'; readonly message: string }
   /** What a new backup is waiting for. */
   | { readonly type: 'backup-progress'; readonly message: string }
+  /** The upload of an application, or the step that the site is at. */
+  | { readonly type: 'app-progress'; readonly message: string }
   /** The node has accepted the request to leave. */
   | { readonly type: 'leaving'; readonly message: string }
   | { readonly type: 'admitted'; readonly node: NamedNode }
@@ -108,11 +110,45 @@ export type ClientEvent =
   /** The state of a rollout that has not ended, on every poll. */
   | { readonly type: 'rollout-progress'; readonly rollout: RolloutResource }
 
+/** Options of a change of an application. */
+export interface AppChangeOptions extends RequestOptions {
+  /** False: resolve when the site has the request. */
+  readonly wait?: boolean
+  /** False: take no backup first. */
+  readonly backup?: boolean
+  readonly timeoutMs?: number | undefined
+}
+
+/** How a release is applied. */
+export interface AppOptions extends AppChangeOptions {
+  /** Returns what this site adds to the application of that name. */
+  readonly settings?: (name: string) => AppSettings | Promise<AppSettings>
+  /** Lets the release's key raise the version from a stick. */
+  readonly delegate?: boolean
+  /** The same, and follows the release's tag. */
+  readonly follow?: boolean
+  /** When the tag's releases are applied. Null: always. Default: the window of rollouts. */
+  readonly window?: RolloutStrategy['window'] | undefined
+  readonly pollMs?: number | undefined
+}
+
+/** What one site adds to an application. */
+export interface AppSettings {
+  /** The text of a values file, by part. */
+  readonly values?: Readonly<Record<string, string>>
+  /** The text of `secrets.age`, and the age identity that opens it. */
+  readonly secrets?: string
+  readonly secretsKey?: string
+  /** One of these keys, in PEM, must have signed the release. Optional for a file. */
+  readonly releaseKeys?: readonly string[]
+}
+
 /** What a warning is about. */
 export type WarningCode =
   | 'not-token-key'
   | 'token-key-removed'
   | 'token-exposed'
+  | 'data-not-rolled-back'
   | 'token-rotated'
   | 'vouchers-disabled'
   | 'no-address-to-block'

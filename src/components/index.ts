@@ -20,6 +20,7 @@ import type { ServiceNotifier } from '../adapters/systemd/notify.ts'
 import { TunOverlay } from '../adapters/tun/overlay-device.ts'
 import { createWallClock } from '../adapters/wall-clock.ts'
 import type { Logger } from '../adapters/log.ts'
+import type { AppPorts } from '../apps/ports.ts'
 import type { BackupFiles } from './backups.ts'
 import { createBackupFiles } from './backups.ts'
 import { cancelLeave } from './cancel-leave.ts'
@@ -115,6 +116,8 @@ export interface Components {
   readonly time: Time
   readonly wallClock: WallClock
   readonly clocks: ClockExchange
+  readonly appExchange: SiteExchange
+  readonly appPorts: () => Promise<AppPorts>
   readonly site: SiteExchange
   readonly recoveryKeys: SiteExchange
   readonly volumeExchange: SiteExchange
@@ -351,6 +354,8 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       time: realTime,
       wallClock: createWallClock({ root, services: init.services, exec: runProgram }),
       clocks: network.clocks,
+      appExchange: network.apps,
+      appPorts: async () => (await import('./apps.ts')).createAppPorts(init, proxyEnvironment(config)),
       site: network.site,
       recoveryKeys: network.recoveryKeys,
       volumeExchange: network.volumes,

@@ -9,13 +9,16 @@ import { KubeApi } from '../adapters/k3s/kube-api.ts'
 import { createKubeNodes } from '../adapters/k3s/kube-nodes.ts'
 import { layoutUnder } from '../adapters/k3s/layout.ts'
 import { Manifests } from '../adapters/k3s/manifests.ts'
+import { NodeStatus } from '../adapters/k3s/node-status.ts'
 import { StaticProbePod } from '../adapters/k3s/probe-pod.ts'
 import { UpstreamDns } from '../adapters/k3s/upstream-dns.ts'
 import { Volumes } from '../adapters/k3s/volumes.ts'
+import { recordLabel } from '../apps/places.ts'
 import { defaults } from '../config/defaults.ts'
 import { k3sValuesIn } from '../config/foreign-k3s.ts'
 import type { AgentConfig } from '../config/index.ts'
 import type { K3sRole } from '../core/k3s/types.ts'
+import { fieldsOf, itemsOf } from '../core/model/json.ts'
 import type { NameService } from '../core/model/node-names.ts'
 import type { ProbePod, ReadAddons, ReadyNode, UpstreamFinding } from '../core/model/pod-ports.ts'
 import type { KubeNodes } from '../core/ports.ts'
@@ -29,6 +32,9 @@ export interface Kubernetes {
   readonly names: NameService
   readonly volumes: Pick<Volumes, 'list' | 'inspect' | 'publish'>
   readonly manifests: Pick<Manifests, 'list' | 'applied' | 'setWithheld'>
+  readonly nodeStatus: Pick<NodeStatus, 'publish' | 'markUnknown' | 'record'>
+  /** Whether the cluster has the record of an application; undefined if the API does not tell. */
+  readonly hasApps: () => Promise<boolean | undefined>
   readonly probe: ProbePod
   readonly addons: ReadAddons
   readonly externalIp: Pick<ExternalIp, 'publish'>
@@ -48,6 +54,15 @@ export function createKubernetes(root: string, { k3s }: AgentConfig): Kubernetes
     },
     volumes: new Volumes(layout, api),
     manifests: new Manifests(layout, api),
+    nodeStatus: new NodeStatus(api),
+    hasApps: async () => {
+      const answer = await api.ask('server', {
+        path: `/api/v1/namespaces/kube-system/secrets?labelSelector=${recordLabel}`,
+      })
+      return answer === undefined || (answer.status !== 200 && answer.status !== 404)
+        ? undefined
+        : itemsOf(fieldsOf(answer.body)['items']).length > 0
+    },
     probe: new StaticProbePod({ layout, api, readFlags: () => readFlags(root) }),
     externalIp: new ExternalIp({
       api,

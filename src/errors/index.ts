@@ -600,6 +600,46 @@ const catalogue = {
     hint: '{remedy} See docs/guides/disks.md.',
     exitCode: 1,
   },
+  ERR_APP_BUILD: {
+    message: 'Cannot build the release: {detail}.',
+    hint: 'docs/guides/applications.md describes app.yaml. `muster app build --dry-run` renders it without pulling images.',
+    exitCode: 1,
+  },
+  ERR_APP_HELM: {
+    message: 'Cannot get Helm 4: {detail}.',
+    hint: 'Pass `--helm FILE` for this computer and for Linux on each architecture, or name a mirror in $MUSTER_HELM_RELEASES.',
+    exitCode: 1,
+  },
+  ERR_APP_RELEASE: {
+    message: 'Cannot use {source}: {detail}.',
+    hint: 'Copy the release again, or make it with `muster app build`. The running version was not changed.',
+    exitCode: 1,
+  },
+  ERR_APP_REFUSED: {
+    message: 'The application was not changed: {detail}.',
+    hint: '`muster app status` shows what the site runs.',
+    exitCode: 1,
+  },
+  ERR_APP_BUSY: {
+    message: 'The site is in the middle of changing {name}.',
+    hint: 'Retry when `muster app status` shows that it has finished.',
+    exitCode: 3,
+  },
+  ERR_APP_DISK: {
+    message: 'The disk is too small for the release: unpacking it needs {needed}, and {spare} can be spared.',
+    hint: 'Free up space under /var/lib/rancher on that node, or make the images smaller. The running version was not changed.',
+    exitCode: 1,
+  },
+  ERR_APP_MISSING: {
+    message: 'No reachable node has release {release}.',
+    hint: 'Supply it with `muster app apply`, or on a stick.',
+    exitCode: 3,
+  },
+  ERR_APP_FAILED: {
+    message: '{detail}',
+    hint: 'The site does not retry this request. `kubectl -n {namespace} get events` has more.',
+    exitCode: 1,
+  },
   ERR_NETBOOT: {
     message: 'Cannot serve network boot: {detail}.',
     hint: '{remedy} See docs/guides/netboot.md.',

@@ -28,6 +28,8 @@ export interface NewFileSystem {
   readonly label: string
   /** Encrypts it with this key of a volume. The region is that behind the volume's header. */
   readonly key?: Uint8Array
+  /** Writes files that are too large for memory, while it is mounted at this directory. */
+  readonly fill?: ((directory: string) => Promise<void>) | undefined
 }
 
 /** Port: a whole disk, or a plain file in its place. Throws ERR_DISK if it fails or disappears. */
@@ -41,7 +43,7 @@ export interface DiskTarget {
   write(offset: number, bytes: Uint8Array): Promise<void>
   /** Makes everything written so far durable. */
   flush(): Promise<void>
-  /** Creates an empty file system, durable when this resolves. */
+  /** Creates a file system, durable when this resolves. */
   makeFileSystem(region: DiskRegion, options: NewFileSystem): Promise<void>
   /** Reads a small text file from the ext4 of a region, without a mount; undefined if it is missing or empty. */
   readTextFile(region: DiskRegion, path: string): Promise<string | undefined>

@@ -15,6 +15,8 @@ const clusterConditions: ReadonlySet<string> = new Set([
   'VolumesAvailable',
   'VolumesProtected',
   'ManifestsCurrent',
+  'ApplicationsCurrent',
+  'UsbStick',
 ])
 
 /** A wait that lasts longer needs an operator. */

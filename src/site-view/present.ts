@@ -1,3 +1,4 @@
+import { appsText } from '../api/app-text.ts'
 import type { BackupItem } from '../api/resources.ts'
 import type { PlanChange, SiteEvent, SiteResource, SiteRollout, VolumeItem } from '../api/site-resources.ts'
 import { majorityOf } from '../core/model/majority.ts'
@@ -35,6 +36,7 @@ export function presentView({ site, events, gaps = [], plans, backups, volumes =
     viewpoint: site.via.name,
     cluster: site.plan?.clusterId.slice(0, 12) ?? '',
     generation: site.plan?.generation ?? -1,
+    ...(site.applications && { applications: appsText(site.applications) }),
     figures: [nodeFigure(nodes), serverFigure(site), planFigure(site), backupFigure(site, age)],
     nodes,
     paths: pathsOf(site),

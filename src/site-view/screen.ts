@@ -120,6 +120,7 @@ function sitePage(site: SiteEntry, { page }: Position, width: number, room: numb
 }
 
 function fleetPage(sites: readonly SiteEntry[], { offset }: Position, width: number): Page {
+  const hasApps = sites.some(({ view }) => view?.applications)
   const rows = worstFirst(sites).map((site, index): Line => {
     const { tone, headline } = verdictOf(site)
     const nodes = site.error === '' ? site.view?.nodes : undefined
@@ -127,12 +128,13 @@ function fleetPage(sites: readonly SiteEntry[], { offset }: Position, width: num
       [`${index === offset ? '>' : ' '} ${marks[tone]}`, tone],
       [site.name, index === offset ? 'strong' : 'plain'],
       [nodes ? `${nodes.filter(({ isOnline }) => isOnline).length}/${nodes.length}` : '', 'plain'],
+      ...(hasApps ? [[site.view?.applications ?? '', 'plain'] as const] : []),
       [site.error === '' ? headline : `${headline}: ${site.error}`, tone === 'good' ? 'plain' : tone],
     ]
   })
   return {
     head: [[`Fleet of ${sites.length} sites, worst first`, 'strong']],
-    body: table(['', 'SITE', 'ONLINE', 'STATUS'], rows, width),
+    body: table(['', 'SITE', 'ONLINE', ...(hasApps ? ['APPLICATIONS'] : []), 'STATUS'], rows, width),
     keys: [['Up/Down select  Enter open', 'faint']],
   }
 }
@@ -145,7 +147,15 @@ function overview(view: SiteView, width: number, room: number): readonly Line[] 
     view.figures.map(({ value, tone }): Span => [value.padEnd(cell), tone === 'good' ? 'strong' : tone]),
   ]
   const attention = shortened(attentionLines(view, width), Math.max(Math.floor(room / 3), 2))
-  const top = [...figures, [], ...attention, ...(attention.length > 0 ? [[]] : [])]
+  const apps: readonly Line[] = view.applications
+    ? [
+        [
+          ['Applications  ', 'faint'],
+          [view.applications, 'plain'],
+        ],
+      ]
+    : []
+  const top = [...figures, ...apps, [], ...attention, ...(attention.length > 0 ? [[]] : [])]
   const left = room - top.length
   const nodes = nodeTable(view.nodes, width, left - (left >= 10 && view.events.length > 0 ? 4 : 0))
   const events = eventLines(view, width, true).slice(0, Math.max(left - nodes.length - 2, 0))

@@ -14,6 +14,8 @@ export interface SiteView {
   readonly cluster: string
   /** Generation of the latest plan; -1 if there is none. */
   readonly generation: number
+  /** The versions of its applications, if it has any. */
+  readonly applications?: string
   readonly figures: readonly Figure[]
   /** By zone and name. */
   readonly nodes: readonly NodeView[]

@@ -37,7 +37,16 @@ function witness(names = port()) {
   const starts: { readonly time: VirtualTime; readonly restart: () => void }[] = []
   const createComponents = async ({ logger, secret }: ComponentsInit): Promise<Components> => {
     const start = { time: new VirtualTime(), restart: (): void => undefined }
-    const idle = ['clocks', 'site', 'recoveryKeys', 'chunks', 'store', 'operators', 'dateRepair']
+    const idle = [
+      'appExchange',
+      'clocks',
+      'site',
+      'recoveryKeys',
+      'chunks',
+      'store',
+      'operators',
+      'dateRepair',
+    ]
     return {
       ...Object.fromEntries(idle.map((name) => [name, port()])),
       time: start.time,

@@ -11,7 +11,7 @@ const site = join(directory, 'site.yaml')
 
 function examplesOf(page: string): readonly string[] {
   const text = readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8')
-  return [...text.matchAll(/^```yaml\n(.*?)^```$/gms)].map(([, yaml = '']) => yaml)
+  return [...text.matchAll(/^```yaml\n(?!# hello\/)(.*?)^```$/gms)].map(([, yaml = '']) => yaml)
 }
 
 function validate(yaml: string, ...others: readonly string[]): ReturnType<typeof muster> {

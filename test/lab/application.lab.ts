@@ -3,7 +3,24 @@
 // reported ready for a minute without DNS. Needs root. One step, on a site that stays for the next run:
 //
 //   MUSTER_TEST_KEEP=shop npm run test:lab -- test/lab/application.lab.ts -t 'bootstrap|rekey'
+import {
+  applyBroken,
+  checkNewNode,
+  installFromMedia,
+  rollBack,
+  upgrade,
+} from './application/release-steps.ts'
 import { shopScenario } from './application/scenario.ts'
 import { steps } from './application/steps.ts'
 
-shopScenario('application', steps)
+const { bootstrap: _, ...later } = steps
+const replacement = 'replacement from the first ISO'
+
+// A second application comes as signed releases, and goes through the same steps.
+shopScenario('application', {
+  'bootstrap, with an application on the ISO': installFromMedia,
+  'app apply, and a broken release': (lab) => upgrade(lab).then(() => applyBroken(lab)),
+  ...later,
+  [replacement]: (lab) => steps[replacement](lab).then(() => checkNewNode(lab)),
+  'app rollback': rollBack,
+})

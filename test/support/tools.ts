@@ -102,6 +102,10 @@ export function provideRestic(): Promise<string> {
   return fromCondaForge('restic', 'restic', '0.18.1')
 }
 
+export function provideHelm(): Promise<string> {
+  return fromCondaForge('helm', 'kubernetes-helm', '4.2.0')
+}
+
 async function fromCondaForge(name: string, packageName: string, version: string): Promise<string> {
   const prefix = cacheDirectory(`${name}-${version}`)
   const program = join(prefix, 'bin', name)

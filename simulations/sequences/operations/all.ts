@@ -1,5 +1,6 @@
 import type { Owner } from '../owner.ts'
 import { access } from './access.ts'
+import { apps } from './apps.ts'
 import { followKeysPage } from './manual.ts'
 import type { OperationName } from './names.ts'
 import { nodes } from './nodes.ts'
@@ -10,6 +11,7 @@ import { volumeFaults, volumes } from './volumes.ts'
 /** Each arranges what its command needs, such as a dead node, and then attempts it. So any can follow any other. */
 export const operations: Readonly<Record<OperationName, (owner: Owner) => Promise<unknown>>> = {
   ...access,
+  ...apps,
   ...nodes,
   ...recovery,
   ...settings,

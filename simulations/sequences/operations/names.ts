@@ -31,6 +31,15 @@ export const commandOperations = [
   'rollout abort',
 ] as const
 
+/** Only the cases have these. Once one has run, the application is checked after every step. */
+export const appOperations = [
+  'app apply',
+  'app apply, broken',
+  'app rollback',
+  'app remove',
+  'stick',
+] as const
+
 /** What else happens to a site between two commands. */
 const events = [
   'power cut',
@@ -64,6 +73,7 @@ export type OperationName =
   | (typeof operationNames)[number]
   | (typeof volumeOperations)[number]
   | VolumeFault
+  | (typeof appOperations)[number]
   | 'keys.md'
 
 /** The sections of docs/guides/keys.md that have commands. */
@@ -80,11 +90,11 @@ export const keySections = [
 export const leftOut: Readonly<Record<string, string>> = {
   'it only reads': `status, why, events, support, get *, plan explain, role list, netcheck, wait, kubeconfig, access,
     rollout status, spec show, spec diff, backup list, recovery-key, token show, config site, config show, netboot status,
-    volume list, slots, machine status, machine disks, console, version, completion`,
+    volume list, slots, machine status, machine disks, console, version, completion, app status, app diff`,
   'it is another spelling of `backup` or `upgrade`': 'backup create, rollout start',
   'it only carries other commands': 'connect, connect stdio, dashboard',
   'it works on files, without a site': `backup verify, backup config, backup identity, init, iso, config init, config validate,
-    config schema, token new, token inspect, key *, image *, relay key`,
+    config schema, token new, token inspect, key *, image *, relay key, app build, app secret, app post-render`,
   'it is a service, not a request':
     'agent, forwarder, relay, netboot, machine serve-netboot, machine announce',
   "it changes one machine's disks or boot, and nothing in the plan": `install, install confirm, rollback, health, machine apply,

@@ -5,6 +5,7 @@ import { VolumeObjects } from '../../../src/adapters/k3s/volume-objects.ts'
 import { ConnectionGater } from '../../../src/adapters/libp2p/connection-gater.ts'
 import { nodeFileSystem } from '../../../src/adapters/store/file-system.ts'
 import { openState } from '../../../src/adapters/store/open-state.ts'
+import { appPaths } from '../../../src/apps/places.ts'
 import { createBackupFiles } from '../../../src/components/backups.ts'
 import { cancelLeave } from '../../../src/components/cancel-leave.ts'
 import type { Components, ComponentsInit } from '../../../src/components/index.ts'
@@ -22,6 +23,7 @@ import { realTime } from '../../../src/system/time.ts'
 import { FakeOverlayDevice } from '../../../src/testing/overlay-fake.ts'
 import { version } from '../../../src/version.ts'
 import { firstDateMs } from '../sandbox/time.ts'
+import { appPortsOf } from './apps.ts'
 import { installationsOf } from './images.ts'
 import { distributionOf, kubernetesOf } from './k3s.ts'
 import type { Machine } from './machine.ts'
@@ -110,6 +112,9 @@ export async function componentsOf(
     identity: { keep: () => store.adoptBirth(birth), abandon: () => store.abandon() },
     network,
     chunks: network,
+    appExchange: network.apps,
+    appPorts: async () =>
+      appPortsOf(() => machine.appCluster, machine.pinnedImages, machine.path(appPaths.stick)),
     volumeExchange: network.volumes,
     openVolumes:
       shop &&

@@ -112,6 +112,8 @@ export function kubernetesOf(machine: Machine): Kubernetes {
       ? new Volumes(layoutUnder(machine.name), { ask: (_, request) => shop.ask(request) })
       : { list: async () => [], inspect: async () => ({ missing: [], orphaned: [] }), publish: nothing },
     probe: { install: nothing, remove: nothing, check: async () => ({ kind: 'working' }) },
+    nodeStatus: { publish: done, markUnknown: done, record: done },
+    hasApps: async () => machine.appCluster && Object.keys(machine.appCluster.records).length > 0,
     addons: async () => [],
     syncUpstreamDns: () => Promise.resolve(undefined),
     externalIp: { publish: nothing },

@@ -14,6 +14,7 @@ import { type SiteConfig, siteConfigOfMachine } from '../../../src/os/site-confi
 import type { Etcd, Snapshot } from '../../world/k3s-parts.ts'
 import { listeners } from '../sandbox/sockets.ts'
 import { Process, sleep } from '../sandbox/time.ts'
+import { type AppCluster, emptyCluster } from './apps.ts'
 import { componentsOf } from './components.ts'
 import { imageOf } from './images.ts'
 import type { Site } from './site.ts'
@@ -35,6 +36,7 @@ export class Machine {
   readonly slots = { running: '1.0.0', spare: '', next: '1.0.0' }
   birth: BirthRecord
   isOnTrial = false
+  readonly pinnedImages = new Map<string, string>()
   /** Its checksum is the edition of the site's file that this boot uses. */
   manifest = { checksum: '', isWithheld: false }
   /** The snapshot that k3s is about to restore. */
@@ -63,6 +65,19 @@ export class Machine {
 
   get id(): NodeId {
     return this.components.self
+  }
+
+  /** Each write to etcd begins a copy, so a restore finds that of its time. */
+  get appCluster(): AppCluster | undefined {
+    const [writes, { appClusters }] = [this.etcd?.writes, this.site]
+    const last = writes?.at(-1) ?? ''
+    if (writes === undefined) return undefined
+    if (!appClusters.has(last))
+      appClusters.set(
+        last,
+        structuredClone(writes.flatMap((write) => appClusters.get(write) ?? []).at(-1) ?? emptyCluster()),
+      )
+    return appClusters.get(last)
   }
 
   get isOn(): boolean {

@@ -39,7 +39,7 @@ export class Host implements Network, ChunkExchange {
   readonly #process = Process.current
   readonly #links = new Map<NodeId, { readonly host: Host; readonly protocol: string }>()
   readonly #refusals = new WeakMap<Host, string>()
-  #respond: SiteResponder = async () => undefined
+  readonly #responders = new Map<string, SiteResponder>()
   #onEvent: (event: NetworkEvent) => void = () => undefined
   #read: (chunk: Hash) => Promise<Uint8Array | undefined> = async () => undefined
 
@@ -113,17 +113,25 @@ export class Host implements Network, ChunkExchange {
     })
   }
 
-  readonly volumes: SiteExchange = {
-    serve: (respond) => void (this.#respond = respond),
-    request: (peer, request) =>
-      new Promise((resolve) => {
-        const host = this.#links.get(peer)?.host
-        if (host?.gater.isMember(this.self) !== true) return resolve('silent')
-        const answer = (bytes?: Uint8Array): void =>
-          this.#process.after(latencyMs, () => resolve(bytes ?? 'silent'))
-        this.#process.after(5_000, answer)
-        host.#process.after(latencyMs, () => void host.#respond(request, this.self).then(answer))
-      }),
+  readonly volumes: SiteExchange = this.#exchange('volumes')
+  readonly apps: SiteExchange = this.#exchange('apps')
+
+  #exchange(protocol: string): SiteExchange {
+    return {
+      serve: (respond) => void this.#responders.set(protocol, respond),
+      request: (peer, request) =>
+        new Promise((resolve) => {
+          const host = this.#links.get(peer)?.host
+          if (host?.gater.isMember(this.self) !== true) return resolve('silent')
+          const answer = (bytes?: Uint8Array): void =>
+            this.#process.after(latencyMs, () => resolve(bytes ?? 'silent'))
+          this.#process.after(5_000, answer)
+          host.#process.after(
+            latencyMs,
+            () => void host.#responders.get(protocol)?.(request, this.self).then(answer),
+          )
+        }),
+    }
   }
 
   /** Ends the links that may no longer be, and soon dials all other hosts. */

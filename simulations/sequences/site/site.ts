@@ -4,9 +4,11 @@ import { Registry } from './images.ts'
 import { Machine } from './machine.ts'
 import { Lan } from './network.ts'
 import type { Shop } from './shop.ts'
+import type { AppCluster } from './apps.ts'
 
 /** The machines, and what they share. It lives in the current directory. */
 export class Site {
+  readonly appClusters = new Map<string, AppCluster>()
   readonly machines: Machine[] = []
   readonly lan = new Lan()
   readonly registry = new Registry()

@@ -11,8 +11,10 @@ export const agentProxyPort = 6444
 export interface KubeRequest {
   readonly path: string
   readonly method?: 'GET' | 'POST' | 'PATCH' | 'DELETE'
-  /** A PATCH is a JSON merge patch. */
+  /** Sent as JSON; a `Buffer` as it is. */
   readonly body?: object
+  /** Default: a JSON merge patch. */
+  readonly patch?: 'strategic-merge-patch+json' | 'apply-patch+yaml'
 }
 
 /** An answer of the Kubernetes API. `body` is undefined if it is not JSON. */
@@ -81,7 +83,7 @@ export class KubeApi {
     const paths = ['server-ca.crt', `${own}.crt`, `${own}.key`].map((name) => join(directory, name))
     const [ca, cert, key] = await Promise.all(paths.map(readIfThere))
     if (ca === undefined || cert === undefined || key === undefined) return undefined
-    const { path, method = 'GET', body } = request
+    const { path, method = 'GET', body, patch = 'merge-patch+json' } = request
     const address = await this.addressFor(as)
     const answer = await askLocal({
       url: `${address}${path}`,
@@ -90,8 +92,8 @@ export class KubeApi {
       ca,
       cert,
       key,
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-      ...(method === 'PATCH' ? { contentType: 'application/merge-patch+json' } : {}),
+      ...(body === undefined ? {} : { body: Buffer.isBuffer(body) ? String(body) : JSON.stringify(body) }),
+      ...(method === 'PATCH' ? { contentType: `application/${patch}` } : {}),
     })
     return answer === undefined ? undefined : { status: answer.status, body: parseJson(answer.body) }
   }

@@ -47,7 +47,7 @@ import { Reachability } from './reachability.ts'
 import { isUrgent } from './send-queue.ts'
 import type { NetworkComponents, NetworkInit, NetworkLimits, NetworkLogger } from './settings.ts'
 import { defaultLimits } from './settings.ts'
-import { Libp2pSite, recoveryKeysProtocol, volumesProtocol } from './site-exchange.ts'
+import { appsProtocol, Libp2pSite, recoveryKeysProtocol, volumesProtocol } from './site-exchange.ts'
 import { isIdle, noteUse } from './spare-links.ts'
 
 /** How long a pair may be without a link, between the end of one and the admission of the next. */
@@ -90,6 +90,7 @@ export async function createNetwork(
     NetworkHooks & {
       readonly chunks: ChunkExchange
       readonly clocks: ClockExchange
+      readonly apps: SiteExchange
       readonly site: SiteExchange
       readonly recoveryKeys: SiteExchange
       readonly volumes: SiteExchange
@@ -108,6 +109,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
   readonly self: NodeId
   readonly chunks: Libp2pChunks
   readonly clocks: Libp2pClocks
+  readonly apps: Libp2pSite
   readonly site: Libp2pSite
   readonly recoveryKeys: Libp2pSite
   readonly volumes: Libp2pSite
@@ -147,6 +149,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
       bytesPerSecond: init.transferBytesPerSecond,
     })
     this.clocks = new Libp2pClocks(this.#gater)
+    this.apps = new Libp2pSite(this.#gater, appsProtocol)
     this.site = new Libp2pSite(this.#gater)
     this.recoveryKeys = new Libp2pSite(this.#gater, recoveryKeysProtocol)
     this.volumes = new Libp2pSite(this.#gater, volumesProtocol)
@@ -253,6 +256,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
     })
     await this.chunks.start(libp2p)
     await this.clocks.start(libp2p)
+    await this.apps.start(libp2p)
     await this.site.start(libp2p)
     await this.recoveryKeys.start(libp2p)
     await this.volumes.start(libp2p)

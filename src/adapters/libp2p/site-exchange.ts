@@ -21,6 +21,7 @@ export const recoveryKeysProtocol: ExchangeProtocol = {
 }
 
 export const volumesProtocol: ExchangeProtocol = { id: '/muster/volumes/1', requestBytesMax: 256 * 1_024 }
+export const appsProtocol: ExchangeProtocol = { id: '/muster/apps/1', requestBytesMax: 1_024 * 1_024 }
 
 /** A stream ends after this long, whatever the peer does. */
 const streamTimeoutMs = 10_000

@@ -31,6 +31,8 @@ const releasesCodec: Codec<ReleasesRequest> = structWith(
 
 type Reader<Request> = (incoming: IncomingMessage, url: URL) => Request | Promise<Request>
 
+const appRequest = json(z.strictObject({ submission: z.string() }), '{"submission": "<JSON>"}')
+
 /** One reader for each route that takes a request. */
 const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never : R]: Reader<RequestOf<R>> } =
   {
@@ -92,6 +94,12 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
       // The response must still be sent if the reader gives up.
       parts: { [Symbol.asyncIterator]: () => incoming.iterator({ destroyOnReturn: false }) },
     }),
+    'POST /v1/apps': appRequest,
+    'POST /v1/apps/diff': appRequest,
+    'POST /v1/apps/upload': json(
+      z.strictObject({ id: z.string().regex(/^[\da-f]{64}$/) }),
+      '{"id": "<hex>"}',
+    ),
     'POST /v1/releases': async (incoming) => {
       const body = await readJson(incoming)
       return decoded('releases', () => releasesCodec.read(body, ''))

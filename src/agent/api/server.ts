@@ -102,6 +102,8 @@ const statusByCode: Partial<Record<ErrorCode, number>> = {
   ERR_USAGE: 400,
   ERR_NOT_READY: 404,
   ERR_ORDER_REFUSED: 409,
+  ERR_APP_REFUSED: 409,
+  ERR_APP_BUSY: 409,
 }
 
 function fail(response: ServerResponse, error: unknown): void {

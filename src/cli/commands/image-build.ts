@@ -157,7 +157,11 @@ directory, which is the source for upgrades. Only the ISO contains the configura
 }
 
 /** @param config checked by the caller */
-export async function build(invocation: Invocation, config: string | undefined): Promise<void> {
+export async function build(
+  invocation: Invocation,
+  config: string | undefined,
+  addToIso?: (iso: string) => Promise<void>,
+): Promise<void> {
   const { flags, terminal } = invocation
   const { buildImage, defaultImageVersion, prepareBuild } = await import('../../os/image/build.ts')
   const { checkK3s } = await import('../../os/image/k3s-program.ts')
@@ -238,6 +242,7 @@ export async function build(invocation: Invocation, config: string | undefined):
   const made = asBase ? [iso] : [iso, image, card ?? []].flat()
   giveToCaller([...made, ...(asBase ? [] : readdirSync(image).map((name) => join(image, name)))], terminal)
   if (config !== undefined) await checkAgainstIso(config, iso)
+  await addToIso?.(iso)
   const resource = {
     apiVersion,
     kind: 'ImageBuild',

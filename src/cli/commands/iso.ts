@@ -1,15 +1,17 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { apiVersion } from '../../api/resources.ts'
 import { MusterError, unreadable, usage } from '../../errors/index.ts'
 import type { OpenBase } from '../../os/image/base/read-base.ts'
 import { architectures } from '../../system/architectures.ts'
+import { mediaFlags } from '../apps/flags.ts'
 import { archOf, imageDirectory } from '../arch-flag.ts'
 import { checkAgainstIso, checkedConfig } from '../checked-config.ts'
 import type { Command, Invocation } from '../command.ts'
 import { imageKeyPath } from '../image-key.ts'
 import { giveToCaller, makeOutput } from '../image-output.ts'
 import { k3sVersion } from '../k3s-release.ts'
+import { passphraseFlag } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { build, buildFlags, type Needs, needsOf, withK3s } from './image-build.ts'
 
@@ -31,6 +33,8 @@ without root. A site folder remembers the base and its publisher. Without a base
       summary: "public key of the base's publisher (default: that of the site's first base)",
     },
     ...buildFlags,
+    ...mediaFlags,
+    ...passphraseFlag,
     out: { type: 'string', value: 'DIR', summary: 'output directory (default: out)' },
   },
   examples: [
@@ -54,11 +58,13 @@ async function iso(typed: Invocation): Promise<void> {
   const config = await checkedConfig(path, terminal)
   const needs = await needsOf(config)
   const source = await baseOf(invocation)
-  if (source !== 'none') await fromBase(invocation, source, config, needs)
+  await using stack = new AsyncDisposableStack()
+  const addApps = await appsOf(invocation, config, stack)
+  if (source !== 'none') await fromBase(invocation, source, config, needs, addApps)
   else if (flags.isSet('base-key')) throw usage('--base-key needs --base')
   else {
     const complete = needs.wifi && !flags.isSet('from') ? flags.with('wifi', 'true') : flags
-    await build(withK3s({ ...invocation, flags: complete }, needs.k3s ? k3sVersion : 'none'), config)
+    await build(withK3s({ ...invocation, flags: complete }, needs.k3s ? k3sVersion : 'none'), config, addApps)
   }
   terminal.stderr.write(
     'Write the ISO to a USB stick, and boot the machines from it. It contains the token.\n',
@@ -69,6 +75,29 @@ async function iso(typed: Invocation): Promise<void> {
     )
 }
 
+/** Opens the releases of `--app`, and returns what adds them to an ISO. */
+async function appsOf(
+  invocation: Invocation,
+  config: string,
+  stack: AsyncDisposableStack,
+): Promise<(iso: string) => Promise<void>> {
+  const { flags, signal } = invocation
+  const given = Object.keys(mediaFlags).find((name) => flags.isSet(name))
+  if (given === undefined) return async () => undefined
+  if (given !== 'app') throw usage(`--${given} needs --app`)
+  if (flags.isSet('board'))
+    throw usage('a card image carries no applications: use `muster app apply` or a stick')
+  const { appsForIso } = await import('../apps/media.ts')
+  const { appendToIso } = await import('../../apps/iso-pack.ts')
+  const content = await appsForIso(
+    invocation,
+    config,
+    architectures[archOf(invocation) ?? 'x86_64'].name,
+    stack,
+  )
+  return (path) => appendToIso(path, content, signal)
+}
+
 async function baseOf({ flags, site, terminal }: Invocation): Promise<string> {
   const { isRemote } = await import('../../os/image/base/read-base.ts')
   const saved = site?.settings().base
@@ -77,7 +106,13 @@ async function baseOf({ flags, site, terminal }: Invocation): Promise<string> {
   return flags.text('base') ?? (ofSite || terminal.environment['MUSTER_BASE'] || 'none')
 }
 
-async function fromBase(invocation: Invocation, source: string, config: string, needs: Needs): Promise<void> {
+async function fromBase(
+  invocation: Invocation,
+  source: string,
+  config: string,
+  needs: Needs,
+  addApps: (iso: string) => Promise<void>,
+): Promise<void> {
   const { flags, terminal, signal, site } = invocation
   const { isRemote, openBase } = await import('../../os/image/base/read-base.ts')
   const { writeOwnerIso } = await import('../../os/image/base/owner-iso.ts')
@@ -90,7 +125,7 @@ async function fromBase(invocation: Invocation, source: string, config: string, 
   const architecture = archOf(invocation) ?? 'x86_64'
   const download = { environment: terminal.environment, signal, say, staysOnHttps: trusted === undefined }
   await using base = await openBase(source, { ...download, architecture })
-  const { publisher, version, k3s, bytes: isoBytes } = base.header
+  const { publisher, version, k3s } = base.header
   if (trusted !== undefined && trusted !== publisher)
     throw new MusterError('ERR_BASE_PUBLISHER', { source: base.name, publisher, trusted })
   checkFit(invocation, base, needs)
@@ -104,8 +139,9 @@ async function fromBase(invocation: Invocation, source: string, config: string, 
     say(`reading ${base.name}: ${Math.floor(share * 100)} %`)
   }
   const path = join(output, 'muster.iso')
-  const check = (part: string): Promise<void> => checkAgainstIso(config, part)
+  const check = (part: string): Promise<void> => checkAgainstIso(config, part).then(() => addApps(part))
   const manifest = await writeOwnerIso(base, path, { key, config, check, signal, onProgress })
+  const isoBytes = statSync(path).size
   giveToCaller([path], terminal)
   if (trusted === undefined)
     say(`trusting the base's publisher on first use; compare its key with the published one: ${publisher}`)

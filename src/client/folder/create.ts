@@ -32,6 +32,7 @@ a key. Git ignores both, so a clone is no backup, and \`git clean -x\` deletes t
 | \`${layout.operatorKey}\` | Signs changes, and opens backups. Never copy it to a node | The cluster cannot be changed or restored |
 | \`${layout.imageKey}\` | Signs images | The machines accept no rollout of an image |
 | \`${layout.secureBoot}/\` | The Secure Boot keys, if you use any | The machines boot no new image |
+| \`${layout.releaseKey}\`, \`${layout.appsKey}\` | Sign applications, and open their secrets, if you have any | Build the releases and enter the secrets again |
 | \`${layout.config}\` | Every machine's configuration, with the token. Edit it, then run \`muster config apply\` | Copy \`${layout.configCopy}\` |
 | \`${layout.settings}\` | The k3s of new images, and the paths of keys that are elsewhere | This is an ordinary folder |
 

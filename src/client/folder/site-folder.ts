@@ -15,6 +15,13 @@ export const layout = {
   operatorKey: 'secrets/operator.key',
   imageKey: 'secrets/image.key',
   secureBoot: 'secrets/secure-boot',
+  releaseKey: 'secrets/release.key',
+  /** The age identity for the secrets in `apps`. */
+  appsKey: 'secrets/apps.key',
+  /** Values and encrypted secrets, in one directory for each application. */
+  apps: 'apps',
+  /** Saved output of `muster rollout status`, for sticks. */
+  rollout: 'rollout.json',
   /** The configuration as muster last wrote or applied it. */
   configCopy: 'secrets/site.last.yaml',
   /** What `config apply --file` has replaced. */

@@ -44,6 +44,7 @@ export async function review(session: Session, site: RecoveryResource, intent: I
       ],
     ...describeSource(site, intent),
     ...(await describeVolumes(session, site, intent)),
+    ...(source === 'running' ? [] : await describeApps(session)),
     isRepeated && ['Again', 'The last restore used this backup too. It has finished, and this repeats it.'],
     newKeys && [
       'New keys',
@@ -87,6 +88,13 @@ export function describeOtherKeys(
       `Operator keys ${keys.join(', ')}. If you still trust one, run \`muster operator add\`.`,
     ]
   )
+}
+
+async function describeApps(session: Session): Promise<readonly [string, string][]> {
+  const { conditions } = await session.call('GET /v1/status').catch(() => ({ conditions: [] }))
+  const text =
+    'They run the versions that the restored data names, on their volumes as these are. An older version may not read newer data.'
+  return conditions.some(({ type }) => type === 'ApplicationsCurrent') ? [['Apps', text]] : []
 }
 
 async function describeVolumes(

@@ -1,5 +1,5 @@
 import { AgentError, callRoute, streamRoute } from '../../api/call.ts'
-import type { ReleasesRequest } from '../../api/resources.ts'
+import type { ReleaseEvent, ReleasesRequest } from '../../api/resources.ts'
 import type { Hash } from '../../core/model/ids.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { Session } from '../session.ts'
@@ -21,9 +21,22 @@ interface UploadSource {
  * Stages releases on the node, and sends the chunks that it asks for. Resolves when the node has verified everything. Throws
  * the node's error, or why the source cannot be read.
  */
-export async function uploadReleases(
-  { socket, signal }: Session,
+export function uploadReleases(
+  session: Session,
   releases: ReleasesRequest,
+  source: UploadSource,
+): Promise<void> {
+  return sendChunks(
+    session,
+    (signal) => streamRoute(session.socket, 'POST /v1/releases', releases, signal),
+    source,
+  )
+}
+
+/** The same for any route that asks for chunks. */
+export async function sendChunks(
+  { socket, signal }: Session,
+  open: (signal: AbortSignal) => AsyncIterable<ReleaseEvent>,
   { read, onProgress }: UploadSource,
 ): Promise<void> {
   const ending = new AbortController()
@@ -47,7 +60,7 @@ export async function uploadReleases(
     }
   }
   try {
-    for await (const event of streamRoute(socket, 'POST /v1/releases', releases, all)) {
+    for await (const event of open(all)) {
       silence.refresh()
       if (event.kind === 'Done') return
       if (event.kind === 'Error') throw new AgentError(event)

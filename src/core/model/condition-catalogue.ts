@@ -1502,6 +1502,54 @@ export const conditionCatalogue = {
       },
     ],
   },
+  ApplicationsCurrent: {
+    meaning:
+      'Whether each [application](../guides/applications.md) runs its wanted release. Shown only if there are any; it never affects readiness.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Running'],
+        cause: 'The last change succeeded, and this node has the images.',
+      },
+      { status: 'unknown', reasons: ['Applying'], cause: 'A change is under way.' },
+      {
+        status: 'false',
+        reasons: ['Failed'],
+        cause: 'A release was refused, or did not become healthy.',
+        action: 'Apply a corrected release, or the running one.',
+      },
+      {
+        status: 'false',
+        reasons: ['ImagesMissing'],
+        cause: 'This node is still getting the images, or cannot get them.',
+        action: 'If no node has the release, supply it with `muster app apply` or on a stick.',
+      },
+    ],
+  },
+  UsbStick: {
+    meaning:
+      'What this node does with a [USB stick](../guides/applications.md#on-a-usb-stick). It never affects readiness.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Copied'],
+        cause: 'The site has everything on it, and the stick can be removed.',
+      },
+      { status: 'unknown', reasons: ['Copying', 'Waiting'], cause: 'The node still needs the stick.' },
+      {
+        status: 'false',
+        reasons: ['Refused'],
+        cause: 'The stick is old, damaged or for another site.',
+        action: 'Write it again with `muster stick`.',
+      },
+      {
+        status: 'false',
+        reasons: ['PulledOut'],
+        cause: 'It was removed during the copy.',
+        action: 'Plug it in again.',
+      },
+    ],
+  },
   ControllersHealthy: {
     meaning:
       "Whether all of the agent's loops work. Shown only when one does not; it never affects readiness.",

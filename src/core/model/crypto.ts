@@ -19,6 +19,8 @@ export type SigningLabel =
   | 'muster/admission/1'
   | 'muster/backup/1'
   | 'muster/release/1'
+  | 'muster/app-release/1'
+  | 'muster/app-request/1'
   | 'muster/site/1'
   | 'muster/connect/1'
   | 'muster/erase/1'

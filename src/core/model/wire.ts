@@ -41,6 +41,7 @@ import type { RolloutStrategy, Release, Rollout } from './rollout.ts'
 import type { BootstrapSetting, ClusterSpec, SpecTimers } from './spec.ts'
 import { shortestTimers } from './spec.ts'
 import type { AccessStatement, BanStatement, EtcdSource, SignedStatement, Statement } from './statement.ts'
+import type { MaintenanceWindow } from './window.ts'
 
 // Codecs for everything that is sent to other nodes or read back from a disk. Larger ones use smaller ones.
 
@@ -127,10 +128,11 @@ const weekly = struct({
   zone: pattern(/^[\w/+:-]{1,64}$/, 'a time zone'),
   offsets: list(struct({ since: count, minutes: integer(-1_439, 1_439) }), limits.zoneOffsetsMax),
 })
+export const windowCodec: Codec<MaintenanceWindow> = structWith(hours, { weekly })
 const pace: Codec<RolloutStrategy> = struct({
   workers: integer(1, limits.membersMax),
   isShare: boolean,
-  window: nullable(structWith(hours, { weekly })),
+  window: nullable(windowCodec),
   check: line,
 })
 const channel = struct({

@@ -35,6 +35,7 @@ export function Fleet(props: {
                 <b>{name}</b>
                 <span>
                   {headline}
+                  {view?.applications && ` · ${view.applications}`}
                   <small>{error || view?.problems[0]?.message}</small>
                 </span>
                 <span class="steps" aria-hidden="true">

@@ -25,6 +25,7 @@ export function Site(props: {
           <h1 aria-live="polite">{view.headline}</h1>
           <p>
             {view.cluster === '' ? 'No cluster yet' : `Cluster ${view.cluster}`} · seen from {view.viewpoint}
+            {view.applications && ` · ${view.applications}`}
           </p>
         </div>
       </div>

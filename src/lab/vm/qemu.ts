@@ -81,11 +81,15 @@ export const guestAgentPort = 'guest'
 const mediaBus = 'media'
 
 /** Monitor commands that insert an ISO into an additional drive of a running machine. */
-export function insertOrders(name: string, iso: string): { execute: string; arguments: object }[] {
+export function insertOrders(
+  name: string,
+  iso: string,
+  driver = 'scsi-cd',
+): { execute: string; arguments: object }[] {
   const file = { driver: 'file', filename: iso, 'read-only': true }
   return [
     { execute: 'blockdev-add', arguments: { driver: 'raw', 'node-name': name, 'read-only': true, file } },
-    { execute: 'device_add', arguments: { driver: 'scsi-cd', bus: `${mediaBus}.0`, drive: name, id: name } },
+    { execute: 'device_add', arguments: { driver, bus: `${mediaBus}.0`, drive: name, id: name } },
   ]
 }
 

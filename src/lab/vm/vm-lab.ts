@@ -192,10 +192,10 @@ export class VmLab {
     await monitor(this.#poweredPaths(machine).monitor, [shot])
   }
 
-  /** Inserts an ISO into an additional drive of a running machine. It stays there until the power is cut. */
-  async insert(machine: string, iso: string): Promise<void> {
+  /** Inserts an ISO, or a disk, into an additional drive of a running machine. It stays there until the power is cut. */
+  async insert(machine: string, iso: string, drive?: 'scsi-hd'): Promise<void> {
     const name = `medium${randomBytes(4).toString('hex')}`
-    await monitor(this.#poweredPaths(machine).monitor, insertOrders(name, iso))
+    await monitor(this.#poweredPaths(machine).monitor, insertOrders(name, iso, drive))
   }
 
   /** Ends the lab and leaves nothing behind. */

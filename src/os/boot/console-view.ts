@@ -166,10 +166,16 @@ function agentLines(agent: StatusResource | undefined, isBrief = false): readonl
     ...field('role', role),
     ...(isBrief ? [] : field('cluster', `${cluster}; ${members.alive} of ${members.known} nodes online`)),
     ...(isBehind(rollout) ? field('rollout', ownRolloutText(rollout)) : []),
+    ...field('USB stick', conditionText(agent, 'UsbStick')),
+    ...field('apps', conditionText(agent, 'ApplicationsCurrent')).slice(0, 3),
     ...(wait === undefined
       ? field('waits for', isBrief ? '' : 'nothing')
       : field('waits for', `${waitingLabel(wait)} ${wait.have}/${wait.need}: ${wait.message}`)),
   ]
+}
+
+function conditionText(agent: StatusResource | undefined, type: string): string {
+  return agent?.conditions.find((each) => each.type === type)?.message ?? ''
 }
 
 /** A label and its text, wrapped at spaces. Continuation lines begin under the text. */
@@ -241,6 +247,8 @@ function markersOf(view: ConsoleView): Map<string, string> {
     ],
     ['rollout', isBehind(agent?.rollout) ? ownRolloutText(agent.rollout) : ''],
     ['waits for', wait === undefined ? '' : `${waitingLabel(wait)} ${wait.have}/${wait.need}`],
+    ['USB stick', conditionText(agent, 'UsbStick')],
+    ['apps', conditionText(agent, 'ApplicationsCurrent')],
     ['ready', runsApplications(agent?.conditions ?? []) ? 'yes' : ''],
     ['disk', view.missing.join('; ')],
     ['errors', view.errors.join('; ')],

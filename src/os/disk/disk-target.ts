@@ -1,6 +1,8 @@
 import { constants } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
-import { open, readFile, realpath, stat } from 'node:fs/promises'
+import { mkdtemp, open, readFile, realpath, stat, rmdir } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { basename } from 'node:path'
 import type { RunProgram } from '../../core/ports.ts'
 import { cryptTable } from '../model/crypt-table.ts'
@@ -112,12 +114,12 @@ class FileDiskTarget implements DiskTarget {
     })
   }
 
-  async makeFileSystem(region: DiskRegion, { type, label, key }: NewFileSystem): Promise<void> {
+  async makeFileSystem(region: DiskRegion, { type, label, key, fill }: NewFileSystem): Promise<void> {
     await this.flush()
     if (key !== undefined) {
       if (type === 'vfat') throw new TypeError('only ext4 and ext2 are encrypted')
       const command = mke2fsCommand(type, label, volumeSectorBytes, 'root_owner=0:0')
-      await this.#unclaimed(() => this.#onVolume(region, key, command))
+      await this.#unclaimed(() => this.#onVolume(region, key, command, fill))
       return this.flush()
     }
     const kibibytes = Math.floor(region.bytes / 1_024)
@@ -142,6 +144,10 @@ class FileDiskTarget implements DiskTarget {
             ],
       ),
     )
+    if (fill !== undefined)
+      await this.#unclaimed(() =>
+        this.#mounted(['-o', `loop,offset=${region.offset},sizelimit=${region.bytes}`, this.path], fill),
+      )
     await this.flush()
   }
 
@@ -169,14 +175,30 @@ class FileDiskTarget implements DiskTarget {
   }
 
   /** Runs a command with the device that encrypts a region as its last argument. */
-  async #onVolume(region: DiskRegion, key: Uint8Array, command: readonly string[]): Promise<void> {
+  async #onVolume(
+    region: DiskRegion,
+    key: Uint8Array,
+    command: readonly string[],
+    fill: NewFileSystem['fill'],
+  ): Promise<void> {
     const name = `muster-install-${process.pid}`
     const table = cryptTable(this.path, region, Buffer.from(key).toString('hex'))
     await this.#tool(['dmsetup', 'create', name], table)
     try {
       await this.#tool([...command, `/dev/mapper/${name}`])
+      if (fill !== undefined) await this.#mounted([`/dev/mapper/${name}`], fill)
     } finally {
       await this.#tool(['dmsetup', 'remove', '--retry', name])
+    }
+  }
+
+  async #mounted(source: readonly string[], work: (directory: string) => Promise<void>): Promise<void> {
+    const directory = await mkdtemp(join(tmpdir(), 'muster-data-'))
+    try {
+      await this.#tool(['mount', '-t', 'ext4', ...source, directory])
+      await work(directory).finally(() => this.#tool(['umount', directory]))
+    } finally {
+      await rmdir(directory).catch(() => undefined)
     }
   }
 

@@ -41,6 +41,8 @@ import type { OnProgress } from './steps.ts'
 import type { UpgradeResult } from './upgrade-image.ts'
 import { upgradeImage } from './upgrade-image.ts'
 import { withRegistries } from './with-registries.ts'
+import { appsOnMedia } from '../../apps/iso-pack.ts'
+import { fieldsOf, parseJson, textOf } from '../../core/model/json.ts'
 
 // Functions that the command line calls to install, upgrade, roll back and reset this machine.
 
@@ -128,6 +130,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
     say,
     runStage: request.runStage,
     beforeErasing: request.beforeErasing,
+    fillData: await appsToInstall(root, options.source, say),
   }
   const { device } = options
   if (await isFile(device)) {
@@ -157,6 +160,25 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
   const afterwards =
     outcome.kind === 'dry-run' ? 'nothing' : outcome.kind === 'boot-installed' ? 'reboot' : options.afterwards
   return { ...outcome, afterwards }
+}
+
+/** Copies the applications of the ISO. Without them, the machine still joins, and may get them from another node. */
+async function appsToInstall(
+  root: string,
+  source: string | undefined,
+  say: (line: string) => void,
+): Promise<InstallMachineInit['fillData']> {
+  const { mode, disk } = fieldsOf(parseJson((await readIfThere(join(root, systemPaths.boot))) ?? ''))
+  const iso =
+    /^file:(.+)$/s.exec(source ?? '')?.[1] ?? (mode === 'live' && textOf(disk) && join(root, String(disk)))
+  const copy = iso ? await appsOnMedia(iso) : undefined
+  return (
+    copy &&
+    ((directory) =>
+      copy(directory).catch((error: unknown) =>
+        say(`warning: the applications were not copied: ${(error as Error).message}`),
+      ))
+  )
 }
 
 /** With a configuration source missing, the machine could permanently join the wrong network or wipe the wrong disk. */

@@ -19,7 +19,7 @@ import { asGptPartitions, planPartitions } from '../model/partitions.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { encodeReceipt } from '../model/receipt.ts'
 import { encodeRecords, noRecords, withTrial } from '../model/records.ts'
-import type { DiskTarget, FileSystemImage, FileSystemImages, NewFile } from '../ports.ts'
+import type { DiskTarget, FileSystemImage, FileSystemImages, NewFile, NewFileSystem } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { sha256 } from '../../system/sha256.ts'
 import { withTokens } from '../secure/luks-header.ts'
@@ -75,6 +75,8 @@ export interface InstallInit extends MachineIdentity {
   readonly installer: string
   /** Left out: the disk is not encrypted. */
   readonly encryption?: DiskEncryption | undefined
+  /** Writes the first files of the persistent partition. */
+  readonly fillData?: NewFileSystem['fill']
   readonly onProgress: OnProgress
   readonly chunkBytes?: number
   /** For tests that run the steps in a wrong order. */
@@ -187,7 +189,11 @@ class Installation {
     return [
       ...image,
       { name: 'config', title: 'writing the configuration', run: () => this.#writeConfig(moved) },
-      { name: 'data', title: 'formatting the data partitions', run: () => this.#makeData(moved) },
+      {
+        name: 'data',
+        title: `formatting the data partitions${this.#init.fillData ? ', and copying the applications' : ''}`,
+        run: () => this.#makeData(moved),
+      },
       { name: 'flush', title: 'flushing the disk', run: () => disk.flush() },
       { name: 'verify', title: 'verifying the written data', run: () => this.#verify(moved) },
       { name: 'table', title: 'writing the partition table', run: () => this.#writeTable() },
@@ -273,18 +279,23 @@ class Installation {
       fileSystem: 'ext4',
       label: 'muster-data',
     }
-    const { wishes, encryption } = this.#init
+    const { wishes, encryption, fillData: fill } = this.#init
     for (const { name, fileSystem, label } of [...wishes.extra, ...(encryption ? [] : [persistent])]) {
       // What such a partition held before must not be found again.
       if (fileSystem === undefined) await eraseEdges(disk, this.#partition(name))
-      else await disk.makeFileSystem(this.#partition(name), { type: fileSystem, label })
+      else
+        await disk.makeFileSystem(this.#partition(name), {
+          type: fileSystem,
+          label,
+          ...(name === persistent.name && { fill }),
+        })
     }
     if (encryption === undefined) return
     const partition = this.#partition(persistent.name)
     await this.#writeContent(partition, encryptedImage(encryption.persistent), moved)
     await disk.makeFileSystem(
       { offset: partition.offset + luksHeaderBytes, bytes: partition.bytes - luksHeaderBytes },
-      { type: 'ext4', label: persistent.label, key: encryption.persistent.key },
+      { type: 'ext4', label: persistent.label, key: encryption.persistent.key, fill },
     )
   }
 

@@ -18,7 +18,7 @@ import { version } from '../../version.ts'
 import type { DiskFacts } from '../model/disk-facts.ts'
 import type { BootSecurity } from './admit-entry.ts'
 import { asErasable } from './erasable.ts'
-import type { CloudConfigFile, MachineIdentity } from './install-image.ts'
+import type { CloudConfigFile, InstallInit, MachineIdentity } from './install-image.ts'
 import { digestOf, installImage } from './install-image.ts'
 import type { InstallOptions } from './install-options.ts'
 import { architectureOfMachine } from './machine-facts.ts'
@@ -71,6 +71,7 @@ export interface InstallMachineInit {
     | undefined
   /** That of the live system, which the installed one keeps. Left out: it gets a new one. */
   readonly identity?: MachineIdentity | undefined
+  readonly fillData?: InstallInit['fillData']
   /** Runs a stage of the configuration. */
   readonly runStage: (stage: 'before-install' | 'after-install') => Promise<void>
 }
@@ -223,6 +224,7 @@ async function installOn(
     onProgress,
     say,
     identity,
+    fillData,
   }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
   encryption?: DiskEncryption,
 ): Promise<InstallReceipt> {
@@ -240,6 +242,7 @@ async function installOn(
       cloudConfig,
       machineId: randomBytes(16).toString('hex'),
       ...identity,
+      fillData,
       newGuid: randomUUID,
       installer: version,
       encryption: hasRemains

@@ -59,7 +59,12 @@ export async function pushArtifact(
   if (sibling !== undefined && filesBeside !== undefined)
     await put(await filesBeside(referenceText({ ...reference, digest: sibling.digest })))
   const annotations = { [versionAnnotation]: version }
-  const { stored, about } = await putImageManifest(uploader, layers, { annotations, platform })
+  const { stored, about } = await putArtifactManifest(
+    uploader,
+    layers,
+    { annotations, platform },
+    artifactType,
+  )
   const own = { ...stored, annotations, platform }
   const manifests = [...others, own].toSorted((a, b) => (a.digest < b.digest ? -1 : 1))
   const index = { ...about, mediaType: mediaTypes.index, manifests }
@@ -73,23 +78,25 @@ export async function pushArtifact(
  * Stores the manifest of one architecture, and returns the fields that the index shares with it. GitLab and Quay accept
  * only media types on their lists, and get those of a container image. Nodes find the files by their titles either way.
  */
-async function putImageManifest(
+export async function putArtifactManifest(
   uploader: Uploader,
   layers: readonly Descriptor[],
   { annotations, platform }: Required<Pick<Descriptor, 'annotations' | 'platform'>>,
+  type: string,
+  tag?: string,
 ): Promise<{ readonly stored: Descriptor; readonly about: object }> {
-  const put = async (about: object, config: Blob, typed = layers): ReturnType<typeof putImageManifest> => {
+  const put = async (about: object, config: Blob, typed = layers): ReturnType<typeof putArtifactManifest> => {
     const manifest = {
       ...about,
       mediaType: mediaTypes.manifest,
       config: await uploader.putBlob(config),
       layers: typed,
     }
-    return { stored: await uploader.putManifest(manifest), about }
+    return { stored: await uploader.putManifest(manifest, tag), about }
   }
   try {
     const empty = blobOf('application/vnd.oci.empty.v1+json', Buffer.from('{}'))
-    return await put({ schemaVersion: 2, artifactType, annotations }, empty)
+    return await put({ schemaVersion: 2, artifactType: type, annotations }, empty)
   } catch (error) {
     const { cause } = error as Error
     if (!(cause instanceof Refusal && [400, 415].includes(cause.status))) throw error

@@ -22,6 +22,8 @@ const accept = Object.values(mediaTypes).join(', ')
 export interface ResolvedImage {
   readonly digest: string
   readonly manifest: OciManifest
+  /** The manifest as the registry has it. */
+  readonly bytes: Uint8Array
 }
 
 /** Pulls from a repository, through its mirrors. Everything throws ERR_REGISTRY_*. */
@@ -48,15 +50,15 @@ export class Repository {
    * @param takesAny whether another architecture will do if the image lacks this one
    */
   async resolve(architecture: OciArchitecture, takesAny = false): Promise<ResolvedImage> {
-    const { digest, content } = await this.#manifest(this.#name)
-    if ('layers' in content) return { digest, manifest: content }
+    const { digest, content, bytes } = await this.#manifest(this.#name)
+    if ('layers' in content) return { digest, manifest: content, bytes }
     const linux = content.manifests.filter(({ platform }) => platform?.os === 'linux')
     const entry =
       linux.find(({ platform }) => platform?.architecture === architecture) ??
       (takesAny ? linux[0] : undefined)
     if (entry === undefined) throw this.otherPlatform(architecture, content.manifests)
-    const { content: manifest } = await this.#manifest(entry.digest)
-    if ('layers' in manifest) return { digest, manifest }
+    const { content: manifest, bytes: own } = await this.#manifest(entry.digest)
+    if ('layers' in manifest) return { digest, manifest, bytes: own }
     const detail = 'the index of the image names another index'
     throw new MusterError('ERR_REGISTRY_RESPONSE', { registry: this.#reference.registry, detail })
   }
@@ -194,6 +196,7 @@ export class Repository {
 
 export interface FetchedManifest {
   readonly digest: string
+  readonly bytes: Uint8Array
   readonly content: OciManifest | OciIndex
 }
 
@@ -204,7 +207,7 @@ export function fetchManifest(connection: Connection, name: string): Promise<Fet
     if (status === 404) return undefined
     const bytes = await readBody(message, manifestBytesMax)
     const content = bytes && parseOciManifest(bytes)
-    if (bytes !== undefined && content !== undefined) return { digest: digestOf(bytes), content }
+    if (bytes !== undefined && content !== undefined) return { digest: digestOf(bytes), content, bytes }
     const detail = `what it sent for ${name} is not an OCI or Docker manifest`
     throw new MusterError('ERR_REGISTRY_RESPONSE', { registry: connection.host, detail })
   })

@@ -317,6 +317,25 @@ export const eventCatalogue = {
     isLogged: true,
     meaning: 'The node has closed its network boot window.',
   },
+  AppRequested: {
+    scope: 'node',
+    level: 'info',
+    isLogged: true,
+    meaning: 'The server accepted a request or a release for an application.',
+  },
+  AppApplied: {
+    scope: 'node',
+    level: 'info',
+    isLogged: true,
+    meaning: 'An application runs its new release, or was removed.',
+  },
+  AppFailed: {
+    scope: 'node',
+    level: 'warn',
+    isLogged: true,
+    meaning: 'A release was refused, or did not become healthy.',
+  },
+  StickRead: { scope: 'node', level: 'info', isLogged: true, meaning: 'The node has read a USB stick.' },
   ClockSet: {
     scope: 'node',
     level: 'warn',

@@ -6,7 +6,6 @@ import { digestOf } from '../../../components/site-config.ts'
 import { announced, levelMax } from '../../../core/model/level.ts'
 import { rolloutOf } from '../../../core/model/rollout.ts'
 import type { NodeGlance } from '../../../core/node/node-view.ts'
-import type { MachineSystem } from '../../../core/ports.ts'
 import { pollersOf } from '../../../core/planner/channel.ts'
 import { namesIn } from '../../../system/files.ts'
 import { machineMarks } from '../../../system/machine-marks.ts'
@@ -25,8 +24,10 @@ type Paths = 'rollout' | 'releases' | 'site-config' | 'image-keys' | 'registry-i
 /** This node's part in rollouts: it receives releases, follows the site's channel, and reboots when it has the lease. */
 export async function releasesFeature(
   context: Context,
-  others: Pick<ReleaseControllerInit, 'node' | 'pods'> & { readonly backups: BackupController },
-): Promise<Serving<Paths> & { readonly system: MachineSystem }> {
+  others: Pick<ReleaseControllerInit, 'node' | 'pods' | 'changingApp'> & {
+    readonly backups: BackupController
+  },
+): Promise<Serving<Paths> & { readonly system: ReleaseController; readonly intake: Intake }> {
   const { agent, ownConfig, installations, token, time } = context
   const keys = await imageKeysOf(context.root)
   const open = context.registry(keys, context.signal)
@@ -56,6 +57,7 @@ export async function releasesFeature(
   const trial = ownConfig.isTrial && configTrial(configOnly, context.now)
   return {
     system,
+    intake,
     controllers: [system, system.check, poller, imageTrial(context), trial].flatMap((one) => one || []),
     readChunk: (chunk) => system.readChunk(chunk),
     routes: {

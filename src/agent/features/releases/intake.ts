@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http'
 import type { OpenPublished, PublishedImage } from '../../../components/registry.ts'
 import type { Hash } from '../../../core/model/ids.ts'
-import type { Installations } from '../../../core/ports.ts'
+import type { Installations, PrepareWork } from '../../../core/ports.ts'
 import { MusterError, usage } from '../../../errors/index.ts'
 import type {
   ChunkUpload,
@@ -43,23 +43,40 @@ export class Intake {
   }
 
   /** Stages and verifies releases, and responds with one event per line. Stops when the connection closes. */
-  async receive(request: ReleasesRequest, response: ServerResponse, time: Time): Promise<void> {
+  receive(request: ReleasesRequest, response: ServerResponse, time: Time): Promise<void> {
+    return this.receiveWith(response, time, (work) => this.#stage(request, work))
+  }
+
+  /** The same for any work that needs chunks of the client. */
+  async receiveWith(
+    response: ServerResponse,
+    time: Time,
+    stage: (work: PrepareWork) => Promise<void>,
+  ): Promise<void> {
     if (this.#progress !== undefined)
       throw new MusterError('ERR_ORDER_REFUSED', { detail: 'this node is already receiving another upload' })
     const progress = (this.#progress = { kind: 'Progress', share: 0 })
-    await streamLines(
-      response,
-      time,
-      (send, signal) => this.#stage(request, send, signal),
-      () => progress,
-    )
+    const run = async (send: Send, signal: AbortSignal): Promise<void> => {
+      signal.addEventListener('abort', () => {
+        for (const { reject } of this.#requested.values()) reject(signal.reason)
+      })
+      const onProgress = (done: number): void => {
+        const hasAdvanced = Math.floor(done * 100) > Math.floor(progress.share * 100)
+        progress.share = done
+        if (hasAdvanced) send(progress)
+      }
+      try {
+        await stage({ signal, fetch: (chunk) => this.#requestChunk(chunk, signal, send), onProgress })
+        send({ kind: 'Done' })
+      } finally {
+        this.#requested.clear()
+        this.#progress = undefined
+      }
+    }
+    await streamLines(response, time, run, () => progress)
   }
 
-  async #stage({ source, ...releases }: ReleasesRequest, send: Send, signal: AbortSignal): Promise<void> {
-    const progress = this.#progress!
-    signal.addEventListener('abort', () => {
-      for (const { reject } of this.#requested.values()) reject(signal.reason)
-    })
+  async #stage({ source, ...releases }: ReleasesRequest, work: PrepareWork): Promise<void> {
     let published: PublishedImage | undefined
     // The process that writes the image passes on only the text of an error.
     let pullError: unknown
@@ -74,21 +91,13 @@ export class Intake {
     try {
       if (source !== undefined) published = await this.#open(source)
       await this.#installations.prepare(releases, {
-        signal,
-        fetch: (chunk) => (published ? pull(published, chunk) : this.#requestChunk(chunk, signal, send)),
-        onProgress: (done) => {
-          const hasAdvanced = Math.floor(done * 100) > Math.floor(progress.share * 100)
-          progress.share = done
-          if (hasAdvanced) send(progress)
-        },
+        ...work,
+        fetch: (chunk) => (published ? pull(published, chunk) : work.fetch(chunk)),
       })
-      send({ kind: 'Done' })
     } catch (error) {
       throw pullError ?? error
     } finally {
       await published?.close()
-      this.#requested.clear()
-      this.#progress = undefined
     }
   }
 

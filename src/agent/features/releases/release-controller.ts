@@ -49,6 +49,9 @@ const drainMsMax: number = drainMsDefault + 60_000
 /** How long a reboot waits for a backup. A cluster that cannot take one may need this very rollout. */
 const backupWaitMsMax: number = 5 * 60_000
 
+/** The same for a change of an application. */
+const appWaitMsMax: number = 2 * 3_600_000
+
 export interface ReleaseControllerInit
   extends Pick<ChunkFetcherInit, 'origin'>, Uses<'logger' | 'time' | 'signal' | 'run' | 'chunks'> {
   readonly installations: Installations & HoldsImageSets
@@ -58,6 +61,8 @@ export interface ReleaseControllerInit
   readonly distribution?: Pick<Distribution, 'handOver'>
   readonly backups?: { readonly isRolloutWaiting: boolean }
   readonly pods?: Pick<PodHealth, 'watch'>
+  /** The application that is between two versions. */
+  readonly changingApp?: () => string | undefined
 }
 
 /**
@@ -307,8 +312,11 @@ export class ReleaseController implements MachineSystem, Controller {
 
   /** Keeps the lease meanwhile, so that the rollout stops here. */
   async #awaitPods(isRequested: () => boolean, pass: Pass): Promise<void> {
+    const { time, changingApp } = this.#init
+    const appUntil = time.now() + appWaitMsMax
     while (isRequested()) {
-      const failure = this.#podFailure?.()
+      const app = time.now() < appUntil ? changingApp?.() : undefined
+      const failure = this.#podFailure?.() ?? (app && `the application ${app} is being changed`)
       this.#setStatus({ state: 'ready', detail: failure === undefined ? '' : `postponed: ${failure}` })
       if (failure === undefined) return
       await pass.pause(podsRetryMs)

@@ -6,7 +6,7 @@ import { openLines } from '../../api/respond.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import type { EncryptionFeature } from '../encryption/index.ts'
 import type { EventsFeature } from '../events/index.ts'
-import { SiteObserver } from './observer.ts'
+import { SiteObserver, type SiteObserverInit } from './observer.ts'
 import { Scrubber } from './scrub.ts'
 import { supportFiles } from './support.ts'
 import { readUsage } from './usage.ts'
@@ -22,6 +22,7 @@ export function siteFeature(
   context: Context,
   { journal, scrub, secrets }: EventsFeature,
   { protection }: EncryptionFeature,
+  applications: SiteObserverInit['applications'],
 ): Serving<'site' | 'events' | 'plans' | 'support'> {
   const { root, view, time } = context
   const site = new SiteObserver({
@@ -29,6 +30,7 @@ export function siteFeature(
     port: context.site,
     usage: () => readUsage(root),
     protection,
+    applications,
     entries: () => journal.entries,
     scrub,
     support: async () => {

@@ -43,6 +43,7 @@ export interface SiteObserverInit extends Uses<'view' | 'time' | 'status'> {
   readonly crypto: Pick<Crypto, 'sign' | 'verify'>
   readonly usage: () => MachineUsage | null
   readonly protection?: () => MachineProtection | undefined
+  readonly applications?: (() => SiteResource['applications']) | undefined
   /** This node's events. The same list as long as there is no new one. */
   readonly entries: () => readonly Entry[]
   readonly support: () => Promise<SupportFiles>
@@ -97,7 +98,11 @@ export class SiteObserver {
     const own = { outcome: 'answered', last: this.#ownReport(() => status) } as const
     const view = this.#init.view()
     const heard = (id: NodeId) => (id === view.self ? own : this.#survey.heard(id))
-    return presentSite({ view, status, heard, timeMs: time.wallMs(), scrub })
+    const applications = this.#init.applications?.() ?? []
+    return {
+      ...presentSite({ view, status, heard, timeMs: time.wallMs(), scrub }),
+      ...(applications.length > 0 && { applications }),
+    }
   }
 
   events(query: EventQuery): EventList {

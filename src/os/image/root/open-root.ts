@@ -74,7 +74,8 @@ async function openPlain(kind: 'dir' | 'tar', path: string, spool: Spool, say: S
   )
 }
 
-async function filesAt(path: string, isDirectory: boolean, spool: Spool): Promise<Root> {
+/** The files of a directory or an archive. Throws DamagedInput. */
+export async function filesAt(path: string, isDirectory: boolean, spool: Spool): Promise<Root> {
   const stat = statSync(path, { throwIfNoEntry: false })
   if (stat === undefined) throw new DamagedInput(`${path} does not exist`)
   if (!(isDirectory ? stat.isDirectory() : stat.isFile()))

@@ -1,0 +1,79 @@
+import { isReady, type KubeObject } from '../kube-objects.ts'
+
+interface ContainerState {
+  readonly waiting?: { readonly reason?: string; readonly message?: string }
+  readonly terminated?: { readonly reason?: string; readonly exitCode: number }
+}
+
+interface ContainerStatus {
+  readonly name: string
+  readonly restartCount: number
+  readonly state?: ContainerState
+  readonly lastState?: ContainerState
+}
+
+export interface Pod extends KubeObject {
+  readonly status?: Omit<NonNullable<KubeObject['status']>, 'containerStatuses'> &
+    Partial<Record<'containerStatuses' | 'initContainerStatuses', readonly ContainerStatus[]>>
+}
+
+type Counts =
+  | 'observedGeneration'
+  | 'readyReplicas'
+  | 'updatedReplicas'
+  | 'numberReady'
+  | 'desiredNumberScheduled'
+
+/** A Deployment, StatefulSet or DaemonSet. */
+export interface Workload {
+  readonly kind: string
+  readonly metadata: KubeObject['metadata'] & { readonly generation: number }
+  readonly spec: { readonly replicas?: number }
+  readonly status: Partial<Record<Counts, number>> & { readonly updateRevision?: string }
+}
+
+export function isAvailable({ kind, metadata, spec, status }: Workload): boolean {
+  const wanted = spec.replicas ?? status.desiredNumberScheduled ?? 0
+  const isUpdated = kind !== 'Deployment' || (status.updatedReplicas ?? 0) >= wanted
+  return (
+    status.observedGeneration === metadata.generation &&
+    isUpdated &&
+    (status.readyReplicas ?? status.numberReady ?? 0) >= wanted
+  )
+}
+
+export function owns({ kind, metadata }: Workload, { metadata: pod }: Pod): boolean {
+  const [ownerKind, name] =
+    kind === 'Deployment'
+      ? ['ReplicaSet', `${metadata.name}-${pod.labels?.['pod-template-hash']}`]
+      : [kind, metadata.name]
+  return (
+    pod.namespace === metadata.namespace &&
+    (pod.ownerReferences ?? []).some((owner) => owner.kind === ownerKind && owner.name === name)
+  )
+}
+
+function containersOf({ status }: Pod): readonly ContainerStatus[] {
+  return [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
+}
+
+export function restartsOf(pod: Pod): number {
+  return containersOf(pod).reduce((sum, { restartCount }) => sum + restartCount, 0)
+}
+
+/** Why a pod does not work, if its status tells. Never its termination message, which is the container's own output. */
+export function faultOf(pod: Pod): string | undefined {
+  for (const { name, state, lastState } of containersOf(pod)) {
+    const { reason = '', message } = state?.waiting ?? {}
+    const end = state?.terminated ?? lastState?.terminated
+    if (end !== undefined && (end.exitCode !== 0 || lastState?.terminated !== undefined))
+      return `container ${name} exited with code ${end.exitCode} (${[end.reason, reason].filter(Boolean).join(', ')})`
+    if (message !== undefined) return `container ${name} is in ${reason}: ${message}`
+  }
+  return pod.status?.conditions?.find(({ type, status }) => type === 'PodScheduled' && status === 'False')
+    ?.message
+}
+
+export function isFailing(pod: Pod): boolean {
+  return !isReady(pod) && pod.status?.phase !== 'Succeeded'
+}

@@ -1,0 +1,193 @@
+import { type Rendered, titleOf, yamlOf } from '../../../apps/objects.ts'
+import type { Health, Workloads } from '../../../apps/ports.ts'
+import { keepAnnotation } from '../../../apps/post-render.ts'
+import { refused } from '../../../apps/release.ts'
+import type { AppSecrets } from '../../../apps/secrets.ts'
+import type { KubeObject } from '../kube-objects.ts'
+import type { AdminApi, ObjectName } from './admin-api.ts'
+import { faultOf, isAvailable, isFailing, owns, type Pod, restartsOf, type Workload } from './health.ts'
+
+const imagesTaint = { key: 'muster/awaiting-images', effect: 'NoSchedule' }
+
+/** The replicas of one workload usually fail alike. */
+const faultsMax = 2
+
+interface Claim {
+  readonly metadata: Pick<KubeObject['metadata'], 'name' | 'annotations'> & {
+    readonly ownerReferences?: readonly ObjectName[]
+  }
+  readonly spec: { readonly volumeName?: string }
+  readonly status: { readonly phase?: string }
+}
+
+function within(namespace: string | undefined, resource: string): string {
+  return `/api/v1/namespaces/${namespace}/${resource}`
+}
+
+export class KubeWorkloads implements Workloads {
+  readonly #api: AdminApi
+
+  constructor(api: AdminApi) {
+    this.#api = api
+  }
+
+  async kubeVersion(): Promise<string> {
+    return (await this.#api.send<{ gitVersion: string }>({ path: '/version' })).gitVersion
+  }
+
+  async hasSecret(namespace: string, name: string): Promise<boolean> {
+    return (
+      (await this.#api.find({ path: within(namespace, `secrets/${encodeURIComponent(name)}`) })) !== undefined
+    )
+  }
+
+  async writeSecrets(namespace: string, secrets: AppSecrets): Promise<void> {
+    if ((await this.#api.find({ path: `/api/v1/namespaces/${namespace}` })) === undefined)
+      await this.#api.send({
+        path: '/api/v1/namespaces',
+        method: 'POST',
+        body: { metadata: { name: namespace } },
+      })
+    for (const [name, data] of Object.entries(secrets)) {
+      const type = 'tls.crt' in data && 'tls.key' in data ? 'kubernetes.io/tls' : 'Opaque'
+      await this.#api.apply(within(namespace, `secrets/${encodeURIComponent(name)}`), {
+        apiVersion: 'v1',
+        kind: 'Secret',
+        metadata: { name },
+        type,
+        data,
+      })
+    }
+  }
+
+  async apply(objects: readonly Rendered[]): Promise<void> {
+    for (const object of objects) {
+      const path = await this.#api.pathOf(object, '')
+      if (path === undefined)
+        throw refused(`Kubernetes does not serve ${object.apiVersion}, which ${titleOf(object)} needs`)
+      await this.#api.apply(path, Buffer.from(yamlOf([object])))
+    }
+  }
+
+  async disown(namespace: string, objects: readonly Rendered[]): Promise<void> {
+    for (const object of objects.filter(({ name }) => name !== ''))
+      await this.#api.patch(object, object.namespace || namespace, {
+        metadata: { labels: { 'objectset.rio.cattle.io/hash': null } },
+      })
+  }
+
+  async protectClaims(namespace: string): ReturnType<Workloads['protectClaims']> {
+    const claims = await this.#api.list<Claim>(within(namespace, 'persistentvolumeclaims'))
+    const keep = { metadata: { annotations: { [keepAnnotation]: 'keep' } } }
+    let hasOwners = false
+    for (const { metadata, spec } of claims) {
+      const { name, annotations = {}, ownerReferences = [] } = metadata
+      // Of a Helm release that was installed without muster.
+      if ('meta.helm.sh/release-name' in annotations && !(keepAnnotation in annotations))
+        await this.#api.patch({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', name }, namespace, keep)
+      for (const owner of ownerReferences.filter(({ kind }) => kind !== 'Pod')) {
+        hasOwners = true
+        await this.#api.patch(owner, namespace, keep)
+        if (spec.volumeName)
+          await this.#api.patch({ apiVersion: 'v1', kind: 'PersistentVolume', name: spec.volumeName }, '', {
+            spec: { persistentVolumeReclaimPolicy: 'Retain' },
+          })
+      }
+    }
+    return { claims: claims.map(({ metadata }) => metadata.name), hasOwners }
+  }
+
+  async health(namespace: string, parts: readonly string[]): Promise<Health> {
+    const { workloads, own } = await this.#survey(namespace, parts)
+    return {
+      unready: workloads
+        .filter((each) => !isAvailable(each))
+        .map(({ kind, metadata }) => `${kind} ${metadata.name}`),
+      restarts: Object.fromEntries(own.map((pod) => [pod.metadata.name, restartsOf(pod)])),
+    }
+  }
+
+  async diagnose(namespace: string, parts: readonly string[]): Promise<readonly string[]> {
+    const { pods, own } = await this.#survey(namespace, parts)
+    // Hooks and tests carry no mark of their release.
+    const hooks = pods.filter(({ metadata }) => (metadata.ownerReferences?.[0]?.kind ?? 'Job') === 'Job')
+    const failing = [...own, ...hooks].filter(isFailing)
+    const suspects = failing.length > 0 ? failing : own.filter((pod) => restartsOf(pod) > 0)
+    const faults = await Promise.all(suspects.slice(0, faultsMax).map((pod) => this.#describe(pod)))
+    if (failing.length > 0) return faults
+    const claims = await this.#api.list<Claim>(within(namespace, 'persistentvolumeclaims'))
+    const pending = claims.filter(({ status }) => status.phase === 'Pending')
+    return [
+      ...pending.map(
+        ({ metadata }) => `claim ${metadata.name} is Pending, as a local volume is until a pod uses it`,
+      ),
+      ...faults,
+    ]
+  }
+
+  async unstick(namespace: string, parts: readonly string[]): Promise<void> {
+    const { workloads, own } = await this.#survey(namespace, parts)
+    const sets = workloads.filter(
+      ({ kind, metadata, status }) =>
+        kind === 'StatefulSet' && status.observedGeneration === metadata.generation,
+    )
+    for (const pod of own.filter(isFailing)) {
+      const { name, namespace, labels, uid } = pod.metadata
+      if (
+        sets.some(
+          (set) => owns(set, pod) && set.status.updateRevision !== labels?.['controller-revision-hash'],
+        )
+      )
+        await this.#api.find({
+          path: within(namespace, `pods/${name}`),
+          method: 'DELETE',
+          body: { preconditions: { uid } },
+        })
+    }
+  }
+
+  async setTaint(node: string, isTainted: boolean): Promise<void> {
+    const path = `/api/v1/nodes/${node}`
+    const { metadata, spec } = await this.#api.send<KubeObject>({ path })
+    const { taints = [] } = spec ?? {}
+    const others = taints.filter(({ key }) => key !== imagesTaint.key)
+    if (others.length < taints.length === isTainted) return
+    const body = {
+      metadata: { resourceVersion: metadata.resourceVersion },
+      spec: { taints: isTainted ? [...others, imagesTaint] : others },
+    }
+    await this.#api.send({ path, method: 'PATCH', body })
+  }
+
+  async #describe(pod: Pod): Promise<string> {
+    const { name, namespace, uid } = pod.metadata
+    const warnings = (): Promise<readonly { message: string }[]> =>
+      this.#api.list(within(namespace, 'events'), { fieldSelector: `involvedObject.uid=${uid},type=Warning` })
+    const fault = faultOf(pod) ?? (await warnings()).at(-1)?.message ?? 'it is not ready'
+    return `pod ${name}${pod.spec?.nodeName ? ` on ${pod.spec.nodeName}` : ''}: ${fault.trim().replace(/\.$/, '')}`
+  }
+
+  /** The workloads of these Helm releases in any namespace, the pods there, and those of them that are theirs. */
+  async #survey(
+    namespace: string,
+    parts: readonly string[],
+  ): Promise<{ workloads: readonly Workload[]; pods: readonly Pod[]; own: readonly Pod[] }> {
+    const ofKind = async (kind: string): Promise<readonly Workload[]> => {
+      const all = await this.#api.list<Workload>(`/apis/apps/v1/${kind.toLowerCase()}s`, {
+        labelSelector: 'app.kubernetes.io/managed-by=Helm',
+      })
+      return all
+        .filter(
+          ({ metadata: { annotations = {} } }) =>
+            annotations['meta.helm.sh/release-namespace'] === namespace &&
+            parts.includes(annotations['meta.helm.sh/release-name'] ?? ''),
+        )
+        .map((each) => ({ ...each, kind }))
+    }
+    const workloads = (await Promise.all(['Deployment', 'StatefulSet', 'DaemonSet'].map(ofKind))).flat()
+    const namespaces = new Set([namespace, ...workloads.map(({ metadata }) => metadata.namespace)])
+    const listed = await Promise.all([...namespaces].map((each) => this.#api.list<Pod>(within(each, 'pods'))))
+    const pods = listed.flat().filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+    return { workloads, pods, own: pods.filter((pod) => workloads.some((each) => owns(each, pod))) }
+  }
+}

@@ -1,0 +1,112 @@
+import type { KubeApi } from './kube-api.ts'
+import type { KubeObject } from './kube-objects.ts'
+
+export interface NodeCondition {
+  readonly type: string
+  readonly status: string
+  readonly reason: string
+  readonly message: string
+}
+
+export interface NodeEvent {
+  /** Unique on its node. */
+  readonly id: string
+  readonly reason: string
+  readonly message: string
+  readonly isWarning: boolean
+  readonly timeMs: number
+}
+
+type Stored = NodeCondition & { readonly lastTransitionTime?: string }
+
+const prefix = 'Muster'
+
+/** What muster shows on Node objects. Each method returns false if it should be retried. */
+export class NodeStatus {
+  readonly #api: Pick<KubeApi, 'askAsNode'>
+
+  constructor(api: Pick<KubeApi, 'askAsNode'>) {
+    this.#api = api
+  }
+
+  /** Writes only if something differs. */
+  publish(
+    node: string,
+    labels: Readonly<Record<string, string>>,
+    conditions: readonly NodeCondition[],
+  ): Promise<boolean> {
+    return this.#update(node, labels, () =>
+      conditions.map((each) => ({ ...each, type: `${prefix}${each.type}` })),
+    )
+  }
+
+  markUnknown(node: string): Promise<boolean> {
+    return this.#update(node, {}, (stored) =>
+      stored.map(({ type }) => ({
+        type,
+        status: 'Unknown',
+        reason: 'AgentOffline',
+        message: 'The muster agent is not responding.',
+      })),
+    )
+  }
+
+  async record(node: string, { id, reason, message, isWarning, timeMs }: NodeEvent): Promise<boolean> {
+    const time = new Date(timeMs).toISOString()
+    const body = {
+      metadata: { name: `${node}.muster-${id}` },
+      // As the kubelet does: `kubectl describe node` looks for the name in place of the uid.
+      involvedObject: { kind: 'Node', name: node, uid: node },
+      source: { component: 'muster', host: node },
+      type: isWarning ? 'Warning' : 'Normal',
+      reason,
+      message,
+      firstTimestamp: time,
+      lastTimestamp: time,
+      count: 1,
+    }
+    const answer = await this.#api.askAsNode({
+      path: '/api/v1/namespaces/default/events',
+      method: 'POST',
+      body,
+    })
+    return answer !== undefined && answer.status < 500
+  }
+
+  async #update(
+    node: string,
+    labels: Readonly<Record<string, string>>,
+    next: (stored: readonly Stored[]) => readonly NodeCondition[],
+  ): Promise<boolean> {
+    const path = `/api/v1/nodes/${node}`
+    const found = await this.#api.askAsNode({ path })
+    if (found?.status !== 200) return found?.status === 404
+    const { metadata, status } = found.body as KubeObject
+    const stored = ((status?.conditions ?? []) as readonly Stored[]).filter(({ type }) =>
+      type.startsWith(prefix),
+    )
+    const [wanted, now] = [next(stored), new Date().toISOString()]
+    const changed = wanted.flatMap((condition) => {
+      const same = stored.find(({ type, status }) => type === condition.type && status === condition.status)
+      if (same?.reason === condition.reason && same.message === condition.message) return []
+      return { ...condition, lastHeartbeatTime: now, lastTransitionTime: same?.lastTransitionTime ?? now }
+    })
+    const dropped = stored
+      .filter(({ type }) => !wanted.some((each) => each.type === type))
+      .map(({ type }) => ({ type, $patch: 'delete' }))
+    const conditions = [...changed, ...dropped]
+    if (
+      conditions.length === 0 &&
+      Object.entries(labels).every(([key, value]) => metadata.labels?.[key] === value)
+    )
+      return true
+    // A plain merge patch would replace the kubelet's conditions.
+    const answer = await this.#api.askAsNode({
+      path: `${path}/status`,
+      method: 'PATCH',
+      patch: 'strategic-merge-patch+json',
+      body: { metadata: { labels }, status: { conditions } },
+    })
+    return answer !== undefined && answer.status < 500
+  }
+}

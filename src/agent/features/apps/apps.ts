@@ -1,0 +1,115 @@
+import type { ServerResponse } from 'node:http'
+import { join } from 'node:path'
+import type { AppDiff, AppItem, AppList, AppRequestBody } from '../../../api/app-resources.ts'
+import { apiVersion } from '../../../api/resources.ts'
+import { appPaths } from '../../../apps/places.ts'
+import { type Submission, submissionCodec } from '../../../apps/request.ts'
+import { AppStore } from '../../../apps/store.ts'
+import type { Hash } from '../../../core/model/ids.ts'
+import { parseJson } from '../../../core/model/json.ts'
+import type { SiteResponder } from '../../../core/model/site-ports.ts'
+import type { ConditionDraft } from '../../../core/status/condition-log.ts'
+import { messageOf, usage } from '../../../errors/index.ts'
+import type { Context } from '../../runtime/feature.ts'
+import type { Intake } from '../releases/intake.ts'
+import { Applier } from './applier.ts'
+import type { ChangeInit } from './change.ts'
+import { Channels } from './channels.ts'
+import { diffOf } from './check.ts'
+import { applicationsCurrent } from './condition.ts'
+import { Coordinator } from './coordinator.ts'
+import { Exchange } from './exchange.ts'
+import { Holder } from './holder.ts'
+import { Lease } from './lease.ts'
+import { Library } from './library.ts'
+import { Media } from './media.ts'
+import { Memory } from './memory.ts'
+import { offsiteCopies } from './offsite.ts'
+import { situationOf } from './situation.ts'
+import { type ImageStager, upgradeFromStick } from './stick-image.ts'
+
+/** What applications need of other features. */
+export interface Neighbours extends Pick<ChangeInit, 'backUp'> {
+  /** Whether this node is a ready server with a current plan. */
+  readonly isServing: () => boolean
+  readonly intake: Pick<Intake, 'receiveWith'>
+  readonly stageImage: ImageStager
+}
+
+export interface Apps {
+  readonly answer: SiteResponder
+  items(): readonly AppItem[]
+  changing(): string | undefined
+  conditions(): readonly (ConditionDraft | undefined)[]
+  readChunk(chunk: Hash): Promise<Uint8Array | undefined>
+  list(): Promise<AppList>
+  submit(body: AppRequestBody): Promise<AppList>
+  diff(body: AppRequestBody): Promise<AppDiff>
+  receive(release: Hash, response: ServerResponse): Promise<void>
+}
+
+/** Ties the parts of this folder together, and starts their controllers. */
+export async function openApps(context: Context, neighbours: Neighbours): Promise<Apps> {
+  const { root, config, time, signal } = context
+  const store = await AppStore.open(join(root, appPaths.directory))
+  const memory = await Memory.open(join(root, config.stateDirectory, appPaths.memory), time)
+  const base = {
+    ...context,
+    ...neighbours,
+    ...(await context.appPorts()),
+    appStore: store,
+    memory,
+    situation: () => situationOf(context),
+  }
+  const library = new Library(base)
+  const holder = new Holder({ ...base, library })
+  const lease = new Lease(base)
+  const exchange = new Exchange(base)
+  const coordinator = new Coordinator({ ...base, library, exchange, lease })
+  const all = { ...base, library, exchange, lease, coordinator }
+  const media = new Media({ ...all, upgrade: (pack, onProgress) => upgradeFromStick(base, pack, onProgress) })
+  exchange.serve({
+    announce: (announcement) => holder.hear(announcement),
+    submit: (submission, isDryRun) => coordinator.submit(submission, isDryRun),
+    list: () => coordinator.list(),
+  })
+  context.runtime.start(
+    holder,
+    coordinator,
+    lease,
+    new Applier(all),
+    new Channels(all),
+    media,
+    offsiteCopies(all),
+  )
+  const listOf = (items: readonly AppItem[], source: AppList['source'] = 'cluster'): AppList => ({
+    apiVersion,
+    kind: 'AppList',
+    source,
+    items,
+  })
+  return {
+    answer: (request, from) => exchange.answer(request, from),
+    items: () => memory.announcement.items,
+    changing: () => memory.changing,
+    conditions: () => [applicationsCurrent(memory.announcement.items, holder.report), media.condition],
+    readChunk: (chunk) => library.readChunk(chunk),
+    list: () => exchange.list().then(listOf, () => listOf(memory.announcement.items, 'cache')),
+    submit: async (body) => listOf(await exchange.submit(decoded(body))),
+    async diff(body) {
+      if (!neighbours.isServing())
+        throw usage('only a ready server can render a release: name one with --host')
+      return diffOf(all, (await coordinator.admit(decoded(body))).value, signal)
+    },
+    receive: (release, response) =>
+      neighbours.intake.receiveWith(response, time, (work) => library.receive(release, work)),
+  }
+}
+
+function decoded({ submission }: AppRequestBody): Submission {
+  try {
+    return submissionCodec.read(parseJson(submission), '')
+  } catch (error) {
+    throw usage(`invalid request: ${messageOf(error)}`)
+  }
+}

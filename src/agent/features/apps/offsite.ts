@@ -1,0 +1,49 @@
+import { packOf, streamPack } from '../../../apps/pack.ts'
+import type { AppPorts } from '../../../apps/ports.ts'
+import { blobsOf, bytesOf } from '../../../apps/release.ts'
+import type { AppStore } from '../../../apps/store.ts'
+import type { Controller } from '../../runtime/controller.ts'
+import type { Uses } from '../../runtime/feature.ts'
+import type { Coordinator } from './coordinator.ts'
+import { type Library, offsiteEnding } from './library.ts'
+import type { Memory } from './memory.ts'
+
+interface OffsiteInit extends Pick<AppPorts, 'offsite'>, Uses<'signal'> {
+  readonly coordinator: Pick<Coordinator, 'records'>
+  readonly library: Pick<Library, 'get'>
+  readonly appStore: AppStore
+  readonly memory: Memory
+}
+
+/** Copies each running release to where the backups go: they name it, but do not contain it. */
+export function offsiteCopies({
+  offsite,
+  coordinator,
+  library,
+  appStore,
+  memory,
+  signal,
+}: OffsiteInit): Controller {
+  return {
+    name: 'app-offsite',
+    everyMs: 60_000,
+    hangsAfterMs: 24 * 3_600_000,
+    failure: { reason: 'AppNotCopied', what: 'cannot copy a release off-site' },
+    async reconcile() {
+      if (offsite === undefined) return 'done'
+      for (const { name, running } of coordinator.records) {
+        if (running === null || memory.kept.copiedOffsite.includes(running.release)) continue
+        const pack = await packOf(await library.get(running.release, blobsOf), appStore.read)
+        await offsite.save(
+          `${name}-${running.version}${offsiteEnding(running.release)}`,
+          () => streamPack(pack, signal),
+          bytesOf(pack.chunks),
+          signal,
+        )
+        const others = memory.kept.copiedOffsite.filter((id) => memory.announcement.held.includes(id))
+        await memory.change({ copiedOffsite: [...others, running.release] })
+      }
+      return undefined
+    },
+  }
+}

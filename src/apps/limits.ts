@@ -1,0 +1,14 @@
+export const appLimits = {
+  /** One announcement names them all. */
+  apps: 32,
+  parts: 32,
+  images: 256,
+  /** containerd's overlays allow about as many layers. */
+  blobsPerImage: 130,
+  /** A record holds the values and secrets of three versions, and must fit into a Secret of 1 MiB. */
+  settingsBytes: 250_000,
+  /** Helm keeps the chart and its manifests in one Secret too. */
+  chartBytes: 1_000_000,
+  messageLength: 1_000,
+  notes: 12,
+} as const

@@ -1,0 +1,82 @@
+import type { AppStep, AppVersion } from '../api/app-resources.ts'
+import type { Hash } from '../core/model/ids.ts'
+import type { Delegation, SiteValues } from './request.ts'
+
+/** A release with a site's values. */
+export interface Deployment extends AppVersion, SiteValues {}
+
+/** A part that a change has begun to upgrade, and the Helm revision that ran before; 0 if there was none. */
+export interface TouchedPart {
+  readonly name: string
+  readonly revision: number
+}
+
+/** All that the servers know about one application. Each step is written before it is taken, so any server can continue. */
+export interface AppRecord {
+  readonly name: string
+  readonly namespace: string
+  readonly serial: number
+  /** The operator key behind the settings and the delegation. */
+  readonly signer: string
+  readonly delegation: Delegation | null
+  /** A delegated release must be newer than this version, so that none is tried twice. */
+  readonly after: string
+  /** Every key that may open the secrets of a deployment. */
+  readonly secretsKeys: readonly string[]
+
+  readonly wanted: Deployment | null
+  readonly running: Deployment | null
+  readonly previous: Deployment | null
+  /** The Helm releases that may exist, and the release that last changed any. */
+  readonly installed: readonly string[]
+  readonly lastApplied: Hash | ''
+
+  readonly step: AppStep
+  readonly message: string
+  readonly notes: readonly string[]
+  /** The cluster and epoch in which the change was requested. */
+  readonly history: string
+  readonly backsUp: boolean
+  readonly isFromChannel: boolean
+  /** Not empty after a failure that was not rolled back. */
+  readonly touched: readonly TouchedPart[]
+  /** How often the current step has begun. */
+  readonly tries: number
+}
+
+export function isFinal(step: AppStep): boolean {
+  return step === 'running' || step === 'failed' || step === 'removed'
+}
+
+/** Whether workloads may be between two versions. No other request is accepted then. */
+export function isChanging(step: AppStep): boolean {
+  return ['upgrading', 'verifying', 'pruning', 'rolling-back'].includes(step)
+}
+
+export function rollbackTarget({ running, previous, touched }: AppRecord): Deployment | null {
+  return touched.length > 0 ? running : previous
+}
+
+/** The releases that every node keeps. Where two use one image tag, the first decides. */
+export function heldBy({
+  step,
+  wanted,
+  running,
+  previous,
+  lastApplied,
+  installed,
+  touched,
+}: AppRecord): readonly Hash[] {
+  const isInUse = touched.length > 0 || (running === null && installed.length > 0)
+  const ids = [
+    !isFinal(step) && step !== 'checking' && wanted?.release,
+    isInUse && lastApplied,
+    running?.release,
+    previous?.release,
+  ]
+  return [...new Set(ids.flatMap((id) => id || []))]
+}
+
+export function versionOf(deployment: AppVersion | null): AppVersion | null {
+  return deployment && { release: deployment.release, version: deployment.version }
+}

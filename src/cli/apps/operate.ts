@@ -1,0 +1,71 @@
+import type { AppDiff, AppItem, AppList } from '../../api/app-resources.ts'
+import { apiVersion } from '../../api/resources.ts'
+import { isFinal } from '../../apps/record.ts'
+import { unknownApp } from '../../client/apps/requests.ts'
+import type { ExitCode } from '../../errors/index.ts'
+import { type Column, formatTable, type TableView } from '../../terminal/table.ts'
+import { clientOf, optionsOf } from '../agent-access.ts'
+import type { Invocation } from '../command.ts'
+import { formatOf, printResource } from '../render.ts'
+import { appOptionsOf } from './options.ts'
+
+export async function change(
+  invocation: Invocation,
+  method: 'applyApp' | 'rollBackApp' | 'removeApp',
+): Promise<void> {
+  const options = appOptionsOf(invocation)
+  const item = await (await clientOf(invocation))[method](invocation.words[0]!, options)
+  await printApps(invocation, { apiVersion, kind: 'AppList', source: 'cluster', items: [item] })
+}
+
+export async function status(invocation: Invocation): Promise<ExitCode> {
+  const [name] = invocation.words
+  const list = await (await clientOf(invocation)).apps(optionsOf(invocation))
+  const items = list.items.filter((each) =>
+    name === undefined ? each.step !== 'removed' : each.name === name,
+  )
+  if (list.source === 'cache')
+    invocation.terminal.stderr.write('warning: no server responds, so this is what the node heard last\n')
+  else if (name !== undefined && items.length === 0) throw unknownApp(name, list)
+  await printApps(invocation, { ...list, items })
+  if (items.some(({ step }) => step === 'failed')) return 1
+  return list.source === 'cluster' && items.every(({ step }) => isFinal(step)) ? 0 : 3
+}
+
+export async function diff(invocation: Invocation): Promise<void> {
+  const options = appOptionsOf(invocation)
+  const found = await (await clientOf(invocation)).diffApp(invocation.words[0]!, options)
+  await printResource(invocation.terminal, formatOf(invocation), found, () => diffText(found))
+}
+
+const columns: readonly Column<AppItem>[] = [
+  { title: 'NAME', of: ({ name }) => name },
+  { title: 'NAMESPACE', of: ({ namespace }) => namespace },
+  { title: 'RUNNING', of: ({ running }) => running?.version ?? '-' },
+  { title: 'WANTED', of: ({ wanted }) => wanted?.version ?? '-' },
+  { title: 'PREVIOUS', of: ({ previous }) => previous?.version ?? '-' },
+  { title: 'STATUS', of: ({ step }) => step },
+  { title: 'RELEASE', wide: true, of: ({ running }) => running?.release.slice(0, 16) ?? '-' },
+  { title: 'CHANNEL', wide: true, of: ({ channel }) => channel || '-' },
+  { title: 'IMAGES MISSING ON', of: ({ lacking }) => lacking.join(',') || '-' },
+]
+
+function printApps(invocation: Invocation, list: AppList): Promise<void> {
+  const notes = list.items.flatMap(({ name, message, notes }) =>
+    [message, ...notes].filter(Boolean).map((line) => `${name}: ${line}\n`),
+  )
+  const text = (view: TableView): string =>
+    list.items.length === 0
+      ? 'No applications. See `muster app build --help`.\n'
+      : [formatTable(columns, list.items, view), notes.join('')].filter(Boolean).join('\n')
+  return printResource(invocation.terminal, formatOf(invocation), list, text)
+}
+
+function diffText({ from, to, items }: AppDiff): string {
+  const signs = { add: '+', change: '~', prune: '-', keep: '=' }
+  const lines = items.flatMap(({ action, object, fields }) => [
+    `${signs[action]} ${object}${action === 'keep' ? ' (dropped from the release, but kept)' : ''}`,
+    ...fields.map((field) => `    ${field}`),
+  ])
+  return `${[`${from?.version ?? '(none)'} -> ${to.version}`, ...(lines.length > 0 ? lines : ['No object changes.'])].join('\n')}\n`
+}

@@ -1,0 +1,54 @@
+import { basename } from 'node:path'
+import { namePattern } from '../../apps/release.ts'
+import { changeAppSecrets } from '../../client/folder/apps.ts'
+import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
+import { usage } from '../arguments.ts'
+import type { Invocation } from '../command.ts'
+
+export async function editSecret(invocation: Invocation): Promise<void> {
+  const {
+    words: [app = '', name],
+    flags,
+    terminal,
+    site,
+  } = invocation
+  if (site === undefined) throw usage('secrets belong to a site: run this in its folder')
+  if (!namePattern.test(app) || !/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(name ?? app))
+    throw usage('a name consists of lowercase letters, digits and dashes')
+  const entries = await entriesOf(invocation)
+  const changes = Number(entries.length > 0) + Number(flags.isSet('delete'))
+  if (changes !== Number(name !== undefined))
+    throw usage('name a Secret, with either --delete or its keys from --from-env-file or --from-file')
+  const secrets = await changeAppSecrets(site, app, (before) => {
+    if (name === undefined) return before
+    const { [name]: old, ...others } = before
+    if (entries.length === 0 && old === undefined) throw usage(`${app} has no Secret ${name}`)
+    return entries.length === 0 ? others : { ...others, [name]: { ...old, ...Object.fromEntries(entries) } }
+  })
+  for (const [each, data] of Object.entries(secrets))
+    terminal.stdout.write(`${each}: ${Object.keys(data).join(', ')}\n`)
+  if (name !== undefined)
+    terminal.stderr.write('The site gets this with the next `muster app apply` or stick.\n')
+}
+
+/** As `kubectl create secret generic` reads them. Errors quote no content. */
+async function entriesOf({ flags, terminal }: Invocation): Promise<readonly (readonly [string, string])[]> {
+  const entries: (readonly [string, string])[] = []
+  const add = (key: string, value: string | Uint8Array, place: string): void => {
+    if (!/^[\w.-]+$/.test(key))
+      throw usage(`${place}: expected a key of letters, digits and . _ - before the =`)
+    entries.push([key, Buffer.from(value).toString('base64')])
+  }
+  for (const path of flags.texts('from-env-file'))
+    for (const [at, line] of textOfBytes(path, await readGivenBytes(path, terminal.stdin))
+      .split(/\r?\n/)
+      .entries()) {
+      const [, key = '', value = ''] = /^\s*([^=]*)=(.*)$/.exec(line) ?? []
+      if (!/^\s*(#|$)/.test(line)) add(key, value, `${path}:${at + 1}`)
+    }
+  for (const given of flags.texts('from-file')) {
+    const [, key = basename(given), path = given] = /^([^=]+)=(.+)$/.exec(given) ?? []
+    add(key, await readGivenBytes(path, terminal.stdin), '--from-file')
+  }
+  return entries
+}

@@ -1,0 +1,165 @@
+import type { KeyObject } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { mkdir } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { HelmProgram } from '../../apps/helm.ts'
+import { containersOf, isTest, likelyImages, qualified, type Rendered } from '../../apps/objects.ts'
+import { packOf, streamPack, writeStream } from '../../apps/pack.ts'
+import { postRender } from '../../apps/post-render.ts'
+import { pushRelease } from '../../apps/registry.ts'
+import {
+  type AppBlob,
+  type AppImage,
+  type AppIndex,
+  type AppPart,
+  blobsOf,
+  bytesOf,
+  megabytes,
+  readRelease,
+} from '../../apps/release.ts'
+import { AppStore } from '../../apps/store.ts'
+import { runProgram, signIndex, verifier } from '../../components/app-tools.ts'
+import { type AppFile, type ImageFile, secondsIn } from '../../config/app-file.ts'
+import { chunkBytesMax } from '../../core/model/limits.ts'
+import { counted } from '../../core/status/phrases.ts'
+import { hasCode, type MusterError } from '../../errors/index.ts'
+import { isInRegistry } from '../../os/model/source-name.ts'
+import { dockerAccess } from '../../os/registry/docker-access.ts'
+import { parseDestination } from '../../os/registry/push.ts'
+import { cacheHome } from '../../system/cache-home.ts'
+import { scratchDirectory } from '../../system/disposable.ts'
+import { ImageCollector } from './build-images.ts'
+import { buildPart, valuesIn } from './build-parts.ts'
+import { helmPrograms } from './helm-programs.ts'
+import { type Build, cannotBuild } from './build-context.ts'
+
+export interface BuildOptions extends Omit<Build, 'scratch' | 'store'> {
+  readonly file: AppFile
+  readonly version: string
+  readonly kubeVersion: string
+  /** Paths of Helm programs; may be empty. */
+  readonly helm: readonly string[]
+}
+
+/** A release before it has images. */
+interface Draft {
+  readonly index: AppIndex
+  readonly images: readonly ImageFile[]
+}
+
+/** Renders an application, and returns the images that a build would take. Throws ERR_APP_BUILD, ERR_APP_HELM. */
+export function listImages(options: BuildOptions): Promise<readonly string[]> {
+  return withBuild({ ...options, architectures: [] }, async (build) =>
+    (await draftOf(options, build)).images.map(({ name }) => name),
+  )
+}
+
+/** Writes a signed release to a file or a registry, and returns where it is. Also throws ERR_REGISTRY_*. */
+export function buildRelease(options: BuildOptions, key: KeyObject, destination: string): Promise<string> {
+  if (isInRegistry(destination)) parseDestination(destination)
+  return withBuild(options, async (build) => {
+    const { store, signal, say, environment } = build
+    const draft = await draftOf(options, build)
+    const collector = new ImageCollector(build)
+    const images: AppImage[] = []
+    for (const image of draft.images) images.push(await collector.add(image))
+    const signed = signIndex({ ...draft.index, images }, key)
+    if (signed.length > chunkBytesMax) throw cannotBuild('its values and its list of layers exceed 2 MiB')
+    const release = await readRelease(await store.addMeta(signed), store.read, verifier)
+    say(
+      `${release.name} ${release.version}: ${counted(images.length, 'image')}, ${megabytes(bytesOf(blobsOf(release)))}, release ${release.id.slice(0, 16)}`,
+    )
+    if (isInRegistry(destination))
+      return pushRelease(destination, release, store.read, { access: dockerAccess(environment), signal, say })
+    await mkdir(dirname(destination), { recursive: true })
+    await writeStream(destination, streamPack(await packOf(release, store.read), signal))
+    return destination
+  })
+}
+
+/** Works in the cache directory, because /tmp may be in memory. */
+async function withBuild<T>(options: BuildOptions, work: (build: Build) => Promise<T>): Promise<T> {
+  const cache = cacheHome(options.environment)
+  await mkdir(cache, { recursive: true })
+  using scratch = scratchDirectory(join(cache, 'app-build-'))
+  try {
+    return await work({ ...options, scratch: scratch.path, store: await AppStore.open(scratch.path) })
+  } catch (error) {
+    throw hasCode(error, 'ERR_APP_REFUSED')
+      ? cannotBuild(String((error as MusterError).details['detail']))
+      : error
+  }
+}
+
+async function draftOf(
+  { file, version, kubeVersion, helm: given }: BuildOptions,
+  build: Build,
+): Promise<Draft> {
+  const { store, signal, architectures } = build
+  const { name, namespace = name, rollback: rollsBack, adopt: adopts } = file
+  const parts: AppPart[] = []
+  const helm: Record<string, AppBlob> = {}
+  const times = { timeoutSeconds: secondsIn(file.timeout), settleSeconds: secondsIn(file.settle) }
+  const index: AppIndex = {
+    format: 'muster app 1',
+    name,
+    version,
+    namespace,
+    architectures,
+    parts,
+    images: [],
+    helm,
+    rollsBack,
+    adopts,
+    ...times,
+  }
+  const objects: Rendered[] = []
+  const programs = file.parts.length === 0 ? undefined : await helmPrograms(given, build)
+  for (const described of file.parts) {
+    const program = programs!.own
+    const part = await buildPart(described, version, program, build)
+    const example = { ...part, values: [...part.values, ...valuesIn(described.example_values, build)] }
+    const renderer = new HelmProgram({
+      run: runProgram,
+      program,
+      muster: [],
+      kubeconfig: '',
+      release: index,
+      pathOf: (blob) => store.pathOf(blob),
+      signal,
+    })
+    const { objects: own } = await renderer.render(example, '', kubeVersion)
+    objects.push(...own.filter((each) => part.isTested || !isTest(each)))
+    parts.push(part)
+    if (described.chart === undefined && own.some(({ kind }) => kind === 'Secret'))
+      build.say(
+        `warning: anyone who has the release can read the Secrets in its manifests: see \`muster app secret\``,
+      )
+  }
+  const images = imagesOf(file, objects, build)
+  postRender(objects, { namespace, images: images.map((each) => ({ ...each, digest: '' })), isTested: true })
+  for (const [architecture, path] of programs?.linux ?? [])
+    helm[architecture] = await store.addBlob(createReadStream(path, { highWaterMark: 4 * 2 ** 20 }))
+  return { index, images }
+}
+
+/** An entry without a tag describes every tag of its repository that a pod uses. */
+function imagesOf(file: AppFile, objects: readonly Rendered[], { say }: Build): readonly ImageFile[] {
+  const found = objects.flatMap(containersOf).map(({ image }) => qualified(image))
+  const images = new Map<string, ImageFile>(found.map((name) => [name, { name }]))
+  const repositoryOf = (name: string): string => name.replace(/[:@][^/]*$/, '')
+  for (const entry of file.images.map((each) => (typeof each === 'string' ? { name: each } : each))) {
+    const full = qualified(entry.name)
+    const used =
+      repositoryOf(entry.name) === entry.name
+        ? found.filter((name) => repositoryOf(name) === repositoryOf(full))
+        : []
+    for (const name of used.length > 0 ? used : [full]) images.set(name, { ...entry, name })
+  }
+  for (const name of new Set(objects.flatMap(likelyImages)))
+    if (!images.has(name))
+      say(
+        `warning: ${name} looks like an image, but no pod names it. If the site needs it, add it under \`images\``,
+      )
+  return [...images.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))
+}

@@ -1,0 +1,205 @@
+import type { AppDiff, AppItem, AppList, AppRequestBody } from '../../api/app-resources.ts'
+import { callRoute, streamRoute } from '../../api/call.ts'
+import { isChanging, isFinal } from '../../apps/record.ts'
+import { megabytes, refused } from '../../apps/release.ts'
+import type { AppAction } from '../../apps/request.ts'
+import { hasCode, MusterError, usage } from '../../errors/index.ts'
+import { didYouMean } from '../input.ts'
+import { sendChunks } from '../rollout/upload.ts'
+import { requireOperator, type Session } from '../session.ts'
+import type { AppChangeOptions, AppOptions } from '../types.ts'
+import { type Delivery, openDelivery, signAppRequest } from './delivery.ts'
+
+const pollMs = 500
+/** How long no server may respond. Another one takes over within this time, and a rebooting node is back. */
+const outageMs = 300_000
+const renderMs = 600_000
+/** Thousands of years ahead. After the highest serial, the application could never change again. */
+const serialMax = 2 ** 48
+
+type Sign = (
+  name: string,
+  action: AppAction,
+  after: AppItem | undefined,
+  secretsKey?: string,
+) => { readonly serial: number; readonly body: AppRequestBody }
+
+export function listApps(session: Session): Promise<AppList> {
+  return session.call('GET /v1/apps').catch((error: unknown) => {
+    throw hasCode(error, 'ERR_USAGE') ? refused('applications need muster 0.4.0 on every node') : error
+  })
+}
+
+export async function applyApp(session: Session, source: string, options: AppOptions): Promise<AppItem> {
+  await using delivery = await openDelivery(source, options)
+  const { release, action, secretsKey } = delivery
+  const sign = await signerOf(session, options)
+  await upload(session, delivery)
+  const current = await untilIdle(session, release.name, options)
+  if (current?.channel && !action.delegation?.channel)
+    session.warn('channel-ended', `${release.name} stops following ${current.channel}`)
+  return await submit(session, release.name, sign(release.name, action, current, secretsKey), options)
+}
+
+export async function diffApp(session: Session, source: string, options: AppOptions): Promise<AppDiff> {
+  await using delivery = await openDelivery(source, options)
+  const { release, action, secretsKey } = delivery
+  const sign = await signerOf(session, options)
+  await upload(session, delivery)
+  const { body } = sign(release.name, action, await untilIdle(session, release.name, options), secretsKey)
+  return await callRoute(session.socket, 'POST /v1/apps/diff', body, {
+    signal: session.signal,
+    timeoutMs: renderMs,
+  })
+}
+
+export async function rollBackApp(
+  session: Session,
+  name: string,
+  options: AppChangeOptions,
+): Promise<AppItem> {
+  const sign = await signerOf(session, options)
+  const current = await existing(session, name, options)
+  if (current.previous === null) throw refused(`${name} has no previous release`)
+  const restores = current.notes.filter((note) => note.includes('volume restore'))
+  session.warn(
+    'data-not-rolled-back',
+    [
+      `going back to ${name} ${current.previous.version} does not undo changes to its data, such as a migration.`,
+      ...restores,
+    ].join('\n'),
+  )
+  return submit(
+    session,
+    name,
+    sign(name, { kind: 'rollback', release: current.previous.release }, current),
+    options,
+  )
+}
+
+export async function removeApp(session: Session, name: string, options: AppChangeOptions): Promise<AppItem> {
+  const sign = await signerOf(session, options)
+  const current = await existing(session, name, options)
+  return current.step === 'removed'
+    ? current
+    : submit(session, name, sign(name, { kind: 'remove' }, current), options)
+}
+
+export function unknownApp(name: string, { items }: AppList): MusterError {
+  return usage(
+    `the site has no application '${name}'${didYouMean(
+      name,
+      items.map((each) => each.name),
+    )}`,
+  )
+}
+
+async function existing(session: Session, name: string, options: AppChangeOptions): Promise<AppItem> {
+  const found = await untilIdle(session, name, options)
+  if (found === undefined) throw unknownApp(name, await listApps(session))
+  return found
+}
+
+/** Opens the key before anything is uploaded. */
+async function signerOf(session: Session, { backup: backsUp = true }: AppChangeOptions): Promise<Sign> {
+  const file = await session.key()
+  const { networkId, operators, level, generation } = await session.call('GET /v1/rollout')
+  requireOperator({ operators })
+  if (generation < 0) throw new MusterError('ERR_NOT_READY', { detail: 'There is no cluster yet.' })
+  if (!(level >= 4)) throw refused('applications need muster 0.4.0 on every node')
+  const key = await file.open(operators)
+  return (name, action, after, secretsKey) => {
+    const serial = Math.max(Date.now(), (after?.serial ?? 0) + 1)
+    if (!(serial < serialMax)) throw refused('the node reports an implausible serial')
+    return {
+      serial,
+      body: {
+        submission: JSON.stringify(
+          signAppRequest(key, { networkId, name, serial, backsUp, action }, secretsKey),
+        ),
+      },
+    }
+  }
+}
+
+async function upload(session: Session, { release: { id, name, version }, read }: Delivery): Promise<void> {
+  let [sent, reportedAt] = [0, performance.now()]
+  await sendChunks(session, (signal) => streamRoute(session.socket, 'POST /v1/apps/upload', { id }, signal), {
+    async read(chunk) {
+      const bytes = await read(chunk)
+      sent += bytes.length
+      return bytes
+    },
+    onProgress(share) {
+      if (performance.now() - reportedAt < 5_000) return
+      reportedAt = performance.now()
+      session.emit({
+        type: 'app-progress',
+        message: `uploading ${name} ${version}: ${Math.floor(100 * share)} %`,
+      })
+    },
+  })
+  session.emit({
+    type: 'app-progress',
+    message: `uploaded ${name} ${version}: ${megabytes(sent)} were new to the node`,
+  })
+}
+
+async function submit(
+  session: Session,
+  name: string,
+  { serial, body }: ReturnType<Sign>,
+  options: AppChangeOptions,
+): Promise<AppItem> {
+  const { items } = await callRoute(session.socket, 'POST /v1/apps', body, {
+    signal: session.signal,
+    timeoutMs: 60_000,
+  })
+  if (options.wait === false) return items[0]!
+  const item = await follow(session, name, options, (each) => each?.serial !== serial || isFinal(each.step))
+  if (item?.serial !== serial) throw refused('another request or a restore has replaced it')
+  if (item.step === 'failed')
+    throw new MusterError('ERR_APP_FAILED', {
+      detail: [item.message, ...item.notes].join('\n'),
+      namespace: item.namespace,
+    })
+  return item
+}
+
+function untilIdle(session: Session, name: string, options: AppChangeOptions): Promise<AppItem | undefined> {
+  return follow(
+    session,
+    name,
+    options,
+    (item) => item === undefined || !(isChanging(item.step) || item.step === 'backing-up'),
+  )
+}
+
+/** Reports each step until `isDone`. Throws ERR_TIMEOUT. */
+async function follow(
+  session: Session,
+  name: string,
+  { timeoutMs = Infinity }: AppChangeOptions,
+  isDone: (item: AppItem | undefined) => boolean,
+): Promise<AppItem | undefined> {
+  const startedAt = performance.now()
+  let [answeredAt, last] = [startedAt, '']
+  for (; ; await session.sleep(pollMs)) {
+    const list = await listApps(session).catch((): undefined => void session.signal.throwIfAborted())
+    const item = list?.items.find((each) => each.name === name)
+    const [now, isCurrent] = [performance.now(), list?.source === 'cluster']
+    if (isCurrent && isDone(item)) return item
+    if (isCurrent) answeredAt = now
+    const message =
+      isCurrent && item
+        ? `${name}: ${item.step}${item.message && `. ${item.message}`}`
+        : 'waiting for a server to respond'
+    if (message !== last) session.emit({ type: 'app-progress', message })
+    last = message
+    if (now - startedAt >= timeoutMs || now - answeredAt >= outageMs)
+      throw new MusterError('ERR_TIMEOUT', {
+        seconds: Math.round((now - startedAt) / 1_000),
+        detail: message.replace(/\.$/, ''),
+      })
+  }
+}

@@ -1,0 +1,20 @@
+import { createPublicKey, type KeyObject, sign } from 'node:crypto'
+import { isSignedByOperator, signedBytes } from '../adapters/crypto.ts'
+import type { AppIndex, Verifier } from '../apps/release.ts'
+
+// Composition root of the commands that build and sign applications.
+
+export { runProgram } from '../adapters/exec.ts'
+
+export const verifier: Verifier = { verifyOperator: isSignedByOperator }
+
+/** The public half of an Ed25519 key, in hex. */
+export function signerOf(key: KeyObject | string): string {
+  return Buffer.from(createPublicKey(key).export({ format: 'jwk' }).x ?? '', 'base64url').toString('hex')
+}
+
+/** The bytes whose hash is the release's id. */
+export function signIndex(index: AppIndex, key: KeyObject): Uint8Array {
+  const signature = sign(null, signedBytes('muster/app-release/1', index), key).toString('hex')
+  return Buffer.from(JSON.stringify({ index, signer: signerOf(key), signature }))
+}

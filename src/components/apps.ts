@@ -1,0 +1,123 @@
+import { mkdtemp, rm, rmdir, stat } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { runProgram } from '../adapters/exec.ts'
+import { AdminApi } from '../adapters/k3s/apps/admin-api.ts'
+import { Containerd } from '../adapters/k3s/apps/containerd.ts'
+import { KubeLedger } from '../adapters/k3s/apps/ledger.ts'
+import { KubeWorkloads } from '../adapters/k3s/apps/workloads.ts'
+import { KubeApi } from '../adapters/k3s/kube-api.ts'
+import { layoutUnder } from '../adapters/k3s/layout.ts'
+import { HelmProgram } from '../apps/helm.ts'
+import { openPackFiles, writeStream } from '../apps/pack.ts'
+import { appPaths } from '../apps/places.ts'
+import type { AppPorts, OpenPack } from '../apps/ports.ts'
+import { refused, unusable } from '../apps/release.ts'
+import { readStick } from '../apps/stick-files.ts'
+import type { AgentConfig } from '../config/index.ts'
+import { exists, namesIn } from '../system/files.ts'
+import type { Environment } from '../system/proxy.ts'
+import { thisProgram } from '../system/this-program.ts'
+
+// Composition root of the agent's applications. Only a node that has met one loads it.
+
+interface AppPortsInit {
+  readonly root: string
+  readonly k3sPath: string
+  readonly config: AgentConfig
+}
+
+export function createAppPorts({ root, k3sPath, config }: AppPortsInit, environment: Environment): AppPorts {
+  const layout = layoutUnder(root)
+  const api = new AdminApi(new KubeApi(layout, '127.0.0.1'))
+  const architecture = process.arch === 'x64' ? 'amd64' : process.arch
+  return {
+    ledger: new KubeLedger(api),
+    workloads: new KubeWorkloads(api),
+    images: new Containerd({
+      ctr: [k3sPath, 'ctr'],
+      socket: join(root, '/run/k3s/containerd/containerd.sock'),
+      directory: join(layout.agent, 'containerd'),
+    }),
+    helm(release, pathOf, signal) {
+      const program = release.helm[architecture]
+      if (program === undefined)
+        throw refused(`${release.name} ${release.version} is not built for ${architecture}`)
+      return new HelmProgram({
+        run: runProgram,
+        program: pathOf(program),
+        muster: thisProgram(),
+        kubeconfig: layout.kubeconfig,
+        release,
+        pathOf,
+        signal,
+      })
+    },
+    async openChannel(reference, known, signal) {
+      const { accessOf } = await import('../os/install/registries.ts')
+      const { openPublishedPack } = await import('../apps/registry.ts')
+      return openPublishedPack(reference, { access: await accessOf(root), signal }, known)
+    },
+    openStick: () => openStick(join(root, appPaths.stick)),
+    offsite: config.backup && offsiteOf(root, config.backup, environment),
+  }
+}
+
+/** A lab host's stick is a directory. */
+async function openStick(device: string): Promise<OpenPack> {
+  if ((await stat(device)).isDirectory())
+    return { ...(await readStick(device)), [Symbol.asyncDispose]: async () => undefined }
+  const directory = await mkdtemp(join(tmpdir(), 'muster-stick-'))
+  const unmount = async (): Promise<void> => {
+    await runProgram(['umount', '--lazy', directory])
+    await rmdir(directory)
+  }
+  try {
+    const { exitCode, stderr } = await runProgram([
+      'mount',
+      '-t',
+      'vfat',
+      '-o',
+      'ro,noexec,nodev,nosuid',
+      device,
+      directory,
+    ])
+    if (exitCode !== 0)
+      throw unusable('the stick', `it must be formatted as FAT32 (${stderr.split('\n')[0]})`)
+    return { ...(await readStick(directory)), [Symbol.asyncDispose]: unmount }
+  } catch (error) {
+    await unmount()
+    throw error
+  }
+}
+
+function offsiteOf(
+  root: string,
+  backup: NonNullable<AgentConfig['backup']>,
+  environment: Environment,
+): AppPorts['offsite'] {
+  const directory = backup.directory === undefined ? undefined : join(root, backup.directory)
+  const own = join(root, appPaths.directory)
+  return {
+    async save(name, pack, bytes, signal) {
+      const { requireRoom } = await import('../adapters/backups/offsite.ts')
+      const { putObject } = await import('../adapters/backups/s3.ts')
+      const path = directory === undefined ? join(own, 'offsite.app') : join(directory, name)
+      try {
+        if (directory === undefined || !(await exists(path))) {
+          await requireRoom(directory ?? own, own, bytes)
+          await writeStream(path, pack(), 0o600)
+        }
+        if (backup.s3 !== undefined)
+          await putObject(backup.s3, { path, bytes: (await stat(path)).size, name, signal, environment })
+      } finally {
+        if (directory === undefined) await rm(path, { force: true })
+      }
+    },
+    async find(ending) {
+      if (directory === undefined) return undefined
+      const name = (await namesIn(directory)).find((each) => each.endsWith(ending))
+      return name === undefined ? undefined : openPackFiles(name, [join(directory, name)])
+    },
+  }
+}

@@ -1,0 +1,239 @@
+// Proves that a change of an application ends at the old or the new release, wherever its server loses power.
+import { expect, it } from 'vitest'
+import {
+  type AppCluster,
+  appPortsOf,
+  emptyCluster,
+  indexOf,
+  partsOf,
+} from '../../../simulations/sequences/site/apps.ts'
+import { Applier, type ApplierInit } from '../../../src/agent/features/apps/applier.ts'
+import type { Lacking } from '../../../src/agent/features/apps/coordinator.ts'
+import { Lease } from '../../../src/agent/features/apps/lease.ts'
+import type { Situation } from '../../../src/agent/features/apps/situation.ts'
+import { Wakeup } from '../../../src/agent/runtime/controller.ts'
+import { admit } from '../../../src/apps/admit.ts'
+import { type AppRecord, isFinal } from '../../../src/apps/record.ts'
+import type { AppRelease } from '../../../src/apps/release.ts'
+import type { AppAction, SiteValues } from '../../../src/apps/request.ts'
+import { newSecretsKey, sealSecrets } from '../../../src/apps/secrets.ts'
+import { aborted } from '../../../src/system/time.ts'
+import { runControllers, silent } from '../../support/controllers.ts'
+import { VirtualTime } from '../../support/virtual-time.ts'
+
+const secretsKey = await newSecretsKey()
+const node = { id: 'a', name: 'a', architecture: 'amd64', isServer: true, runsPods: true }
+
+class Site {
+  readonly cluster = emptyCluster()
+  readonly releases = new Map<string, AppRelease>()
+  situation: Situation = {
+    networkId: 'n',
+    history: '0',
+    isSupported: true,
+    operators: ['key'],
+    nodes: [node],
+    coordinator: 'a',
+    rebooting: [],
+    window: null,
+  }
+  lacking: readonly Lacking[] = []
+  backUp: ApplierInit['backUp'] = async () => [{ claim: 'shop/data', takenAt: 0 }]
+  #now = 0
+
+  get record(): AppRecord {
+    return this.cluster.records['shop']!.value
+  }
+
+  request(
+    version: string | null,
+    change: Partial<AppRelease> = {},
+    settings: Partial<SiteValues> = {},
+  ): this {
+    const release = version === null ? undefined : { ...indexOf(version), id: version, signer: '', ...change }
+    const action: AppAction = release
+      ? {
+          kind: 'apply',
+          release: release.id,
+          values: {},
+          secrets: '',
+          delegation: null,
+          mayDowngrade: true,
+          ...settings,
+        }
+      : { kind: 'remove' }
+    const request = { networkId: 'n', name: 'shop', serial: ++this.cluster.writes, backsUp: true, action }
+    const authority = {
+      ...this.situation,
+      records: Object.values(this.cluster.records).map(({ value }) => value),
+      highestSerial: () => 0,
+      crypto: { verifyOperator: () => true },
+    }
+    if (release) this.releases.set(release.id, release)
+    this.cluster.records['shop'] = {
+      value: admit(
+        { kind: 'request', request, signer: 'key', signature: '', secretsKey },
+        release,
+        authority,
+      ),
+      version: `${request.serial}`,
+    }
+    return this
+  }
+
+  /** Runs a new server for a while. Returns whether it lost power, at this access to the cluster. */
+  async serve(self = 'a', cutAt = Infinity): Promise<boolean> {
+    let accesses = 0
+    const power = new AbortController()
+    const reach = (): AppCluster | undefined => (++accesses >= cutAt ? void power.abort() : this.cluster)
+    const ports = appPortsOf(reach, new Map())
+    const pause = async (ms: number): Promise<void> => void (this.#now += ms)
+    const index = async (id: string): Promise<AppRelease> => this.releases.get(id)!
+    const init = {
+      ...ports,
+      self,
+      signal: power.signal,
+      logger: silent,
+      time: { now: () => this.#now, wallMs: () => 0, sleep: pause },
+    }
+    const applier = new Applier({
+      ...init,
+      facts: { arch: 'x64' } as never,
+      lease: new Lease(init),
+      situation: () => this.situation,
+      backUp: this.backUp,
+      library: { index, get: index, verify: async () => undefined, pathOf: () => '' },
+      coordinator: {
+        records: [this.record],
+        work: new Wakeup(),
+        read: ports.ledger.list,
+        write: ports.ledger.write,
+        announce: async () => undefined,
+        lacking: () => this.lacking,
+      },
+    })
+    for (let passes = 0; passes < 20 && !isFinal(this.record.step) && !power.signal.aborted; passes++) {
+      await applier.reconcile({ progress: () => undefined, pause })
+      await pause(3_000)
+    }
+    return power.signal.aborted
+  }
+}
+
+async function running(): Promise<Site> {
+  const site = new Site()
+  await site.request('1').serve()
+  return site
+}
+
+const old = 'db 1 deployed, web 1 deployed'
+
+it.each([
+  ['a first installation', async () => new Site().request('1'), 'running', old],
+  ['an upgrade', async () => (await running()).request('2'), 'running', 'db 2 deployed, web 2 deployed'],
+  [
+    'a release that drops a part',
+    async () => (await running()).request('2', indexOf('2', ['web'])),
+    'running',
+    'web 2 deployed',
+  ],
+  [
+    'a broken release with a new part',
+    async () => (await running()).request('2-broken', indexOf('2-broken', ['db', 'cache', 'web'])),
+    'failed',
+    old,
+  ],
+  ['a release whose pod restarts', async () => (await running()).request('2-crashing'), 'failed', old],
+  ['a removal', async () => (await running()).request(null), 'removed', ''],
+])('another server finishes %s after a power cut at any point', async (_, begin, step, parts) => {
+  let cutAt = 0
+  for (let wasCut = true; wasCut;) {
+    const site = await begin()
+    wasCut = await site.serve('a', ++cutAt)
+    await site.serve('b')
+    expect([site.record.step, partsOf(site.cluster), site.record.touched], `cut at ${cutAt}`).toEqual([
+      step,
+      parts,
+      [],
+    ])
+  }
+  expect(cutAt).toBeGreaterThan(20)
+})
+
+it('says which pod failed, without the secret, and restores the previous secrets', async () => {
+  const sealed = async (password: string) => ({
+    secrets: await sealSecrets({ db: { password: btoa(password) } }, secretsKey),
+  })
+  const site = new Site()
+  await site.request('1', {}, await sealed('first')).serve()
+  await site.request('2-broken', {}, await sealed('second')).serve()
+  expect(site.record.message).toMatch(
+    /^shop 2-broken failed: pod web-0: its probe printed \[secret\];.* Rolled back to 1\.$/,
+  )
+  expect(site.record.notes).toEqual([expect.stringContaining('muster volume restore shop/data --at 1970')])
+  expect(site.cluster.secrets).toEqual({ db: { password: btoa('first') } })
+})
+
+it('leaves a release in place that opts out of the rollback', async () => {
+  const site = await running()
+  await site.request('2-broken', { rollsBack: false }).serve()
+  expect(partsOf(site.cluster)).toBe('db 2-broken deployed, web 2-broken failed')
+})
+
+const withContainer = (fields: string) => ({
+  values: { web: `{ kind: Pod, metadata: { name: a }, spec: { containers: [{ ${fields} }] } }` },
+})
+
+it.each<[RegExp, (site: Site) => unknown]>([
+  [/^failed .*uses the image other:1/, (site) => site.request('2', {}, withContainer('image: "other:1"'))],
+  [
+    /^failed .*needs the Secret db/,
+    (site) =>
+      site.request(
+        '2',
+        {},
+        withContainer('image: "example.com/web:2", envFrom: [{ secretRef: { name: db } }]'),
+      ),
+  ],
+  [/^failed .*not built for a\b/, (site) => site.request('2', { architectures: ['arm64'] })],
+  [/^failed .*key that opens its secrets/, (site) => site.request('2', {}, { secrets: 'other' })],
+  [
+    /^failed .*on a, too small/,
+    (site) => (site.lacking = [{ name: 'a', detail: 'too small', isFull: true }]),
+  ],
+  [/^failed .*--no-backup/, (site) => (site.backUp = () => Promise.reject(new Error('full')))],
+  [/^failed .*restored/, (site) => (site.situation = { ...site.situation, history: '1' })],
+  [
+    /^failed .*key that signed it was removed/,
+    (site) => (site.situation = { ...site.situation, operators: [] }),
+  ],
+  [/^spreading .*a \(10 %\)/, (site) => (site.lacking = [{ name: 'a', detail: '10 %', isFull: false }])],
+  [/^waiting .*b to reboot/, (site) => (site.situation = { ...site.situation, rebooting: ['b'] })],
+])('changes nothing: %s', async (status, arrange) => {
+  const site = (await running()).request('2')
+  arrange(site)
+  await site.serve()
+  expect(`${site.record.step} ${site.record.message}`).toMatch(status)
+  expect(partsOf(site.cluster)).toBe(old)
+})
+
+it('a server that is cut off stops Helm before another can start it', async () => {
+  const [cluster, time, log] = [emptyCluster(), new VirtualTime(), new Set<string>()]
+  const [a, b] = ['a', 'b'].map(
+    (self) =>
+      new Lease({
+        ...appPortsOf(() => (self === 'a' && log.has('cut') ? undefined : cluster), new Map()),
+        self,
+        time,
+        signal: new AbortController().signal,
+      }),
+  )
+  runControllers([a!, b!], time)
+  void a!.hold((signal) => aborted(signal).then(() => void log.add('a stops')))
+  for (let second = 0; second < 200; second += 5) {
+    await time.pass(5_000)
+    if (second === 100) log.add('cut')
+    await b!.hold(async () => void log.add('b starts'))
+  }
+  expect([...log]).toEqual(['cut', 'a stops', 'b starts'])
+})

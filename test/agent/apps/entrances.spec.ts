@@ -1,0 +1,226 @@
+// Proves what a site accepts from sticks, install media and channels, with real signatures and files.
+import { randomBytes } from 'node:crypto'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import {
+  appPortsOf,
+  emptyCluster,
+  releaseKey,
+  writeRelease,
+} from '../../../simulations/sequences/site/apps.ts'
+import { Channels } from '../../../src/agent/features/apps/channels.ts'
+import { Coordinator } from '../../../src/agent/features/apps/coordinator.ts'
+import { Library } from '../../../src/agent/features/apps/library.ts'
+import { Media } from '../../../src/agent/features/apps/media.ts'
+import { Memory } from '../../../src/agent/features/apps/memory.ts'
+import { openPackFiles, type PackContent, packOf, streamPack, writeStream } from '../../../src/apps/pack.ts'
+import { appPaths } from '../../../src/apps/places.ts'
+import { blobsOf, readRelease } from '../../../src/apps/release.ts'
+import { writeStick } from '../../../src/apps/stick-files.ts'
+import { AppStore } from '../../../src/apps/store.ts'
+import { type MediaTerms, openDelivery, packForMedia } from '../../../src/client/apps/delivery.ts'
+import { verifier } from '../../../src/components/app-tools.ts'
+import { newOperatorKey } from '../../../src/components/keys.ts'
+import { contextWith, onePass } from '../../support/controllers.ts'
+import { VirtualTime } from '../../support/virtual-time.ts'
+
+const [key, networkId, { signal }] = [newOperatorKey(), 'a'.repeat(64), new AbortController()]
+
+async function newSite() {
+  const root = mkdtempSync(join(tmpdir(), 'muster-apps-'))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  const [cluster, time, stick] = [emptyCluster(), new VirtualTime(), join(root, appPaths.stick)]
+  const situation = {
+    networkId,
+    history: '0',
+    isSupported: true,
+    operators: [key.publicKey],
+    nodes: [],
+    coordinator: 'a',
+    rebooting: [],
+    window: { from: 60, until: 120 },
+  }
+  const [appStore, memory] = [
+    await AppStore.open(join(root, appPaths.directory)),
+    await Memory.open(join(root, 'memory'), time),
+  ]
+  const base = {
+    ...contextWith({ root, time, signal, self: 'a', crypto: verifier }),
+    ...appPortsOf(() => cluster, new Map(), stick),
+    appStore,
+    memory,
+    situation: () => situation,
+  }
+  const library = new Library(base)
+  const coordinator = new Coordinator({ ...base, library, lease: { isHeld: false }, exchange: {} as never })
+  const release = (version: string, content?: Buffer, seed?: number) =>
+    writeRelease(join(root, `${version}.app`), version, content, releaseKey(seed))
+  const readMedia = async (whileReading = (): void => undefined): Promise<string> => {
+    const media = new Media({
+      ...base,
+      library,
+      upgrade: async () => '',
+      exchange: {
+        submit: (each, isDryRun = false) => coordinator.submit(each, isDryRun).finally(whileReading),
+        list: () => coordinator.list(),
+      },
+    })
+    await media.reconcile(onePass)
+    rmSync(stick, { recursive: true, force: true })
+    for (const { value, version } of await coordinator.read())
+      await coordinator.write({ ...value, step: 'running', running: value.wanted }, version)
+    return `${media.condition?.message}`
+  }
+  return {
+    ...base,
+    stick,
+    clock: time,
+    operators: situation.operators,
+    library,
+    coordinator,
+    release,
+    readMedia,
+    wanted: () => cluster.records['shop']?.value.wanted?.version,
+    async signed(version: string, terms: Partial<MediaTerms> = {}): Promise<PackContent> {
+      // Serials are milliseconds.
+      for (const before = Date.now(); Date.now() === before;);
+      const delivery = await openDelivery(await release(version), { delegate: true })
+      const action = {
+        ...delivery.action,
+        delegation: { ...delivery.action.delegation!, channel: 'oci:example.com/shop:stable' },
+      }
+      return packForMedia(
+        { ...delivery, action },
+        { kind: 'stick', key, networkId, backsUp: true, mayDowngrade: false, ...terms },
+      )
+    },
+    async bare(version: string, seed?: number): Promise<PackContent> {
+      const delivery = await openDelivery(await release(version, undefined, seed), {})
+      return packOf(delivery.release, delivery.read)
+    },
+    async plug(content: PackContent, whileReading?: () => void): Promise<string> {
+      mkdirSync(stick, { recursive: true })
+      await writeStick(stick, content, signal, 500)
+      return readMedia(whileReading)
+    },
+  }
+}
+
+it('an old or foreign stick changes nothing, and says so', async () => {
+  const { plug, signed, wanted } = await newSite()
+  const [earlier, current] = [await signed('3'), await signed('2')]
+  expect(await plug(current)).toBe('The site has accepted shop 2. You can remove the stick.')
+  expect(await plug(current)).toMatch(/^The site already has shop 2/)
+  expect(await plug(earlier)).toMatch(/^Not applied: the site has a newer request/)
+  expect(await plug(await signed('1'))).toMatch(/shop 1 is older than the site's 2/)
+  expect(await plug(await signed('4', { networkId: 'b'.repeat(64) }))).toMatch(/made for another site/)
+  expect(await plug(await signed('5', { key: newOperatorKey() }))).toMatch(/no operator key of this site/)
+  const edited = await signed('0')
+  expect(
+    await plug({
+      ...edited,
+      head: JSON.parse(JSON.stringify(edited.head).replace('"mayDowngrade":false', '"mayDowngrade":true')),
+    }),
+  ).toMatch(/no operator key/)
+  expect(wanted()).toBe('2')
+  expect(await plug(await signed('1.5', { mayDowngrade: true }))).toMatch(/accepted/)
+})
+
+it('a stick that is pulled out changes nothing, and works the next time', async () => {
+  const { plug, signed, wanted, stick } = await newSite()
+  const content = await signed('1')
+  expect(await plug(content, () => rmSync(stick, { recursive: true }))).toMatch(/pulled out too early/)
+  expect(wanted()).toBeUndefined()
+  expect(await plug(content)).toMatch(/accepted/)
+})
+
+it('install media counts only while the site has no record', async () => {
+  const { root, signed, readMedia, wanted } = await newSite()
+  mkdirSync(join(root, appPaths.directory), { recursive: true })
+  for (const version of ['1', '2']) {
+    await writeStream(join(root, appPaths.media), streamPack(await signed(version, { kind: 'iso' })))
+    await readMedia()
+    expect(wanted()).toBe('1')
+  }
+})
+
+it('a release key only raises the version, and only while its delegation stands', async () => {
+  const { plug, signed, bare, memory, operators } = await newSite()
+  expect(await plug(await bare('0.1.0'))).toMatch(/may not release shop/)
+  await plug(await signed('1.0.0'))
+  expect(await plug(await bare('2.0.0'))).toMatch(/accepted/)
+  expect(await plug(await bare('2.0.0-rc.1'))).toMatch(/not newer than 2.0.0/)
+  expect(await plug(await bare('3.0.0', 2))).toMatch(/may not release shop/)
+  await memory.hear({ items: [], held: [], serials: { shop: 2 ** 47 } })
+  expect(await plug(await bare('4.0.0'))).toMatch(/restored/)
+  operators.pop()
+  expect(await plug(await bare('5.0.0'))).toMatch(/was removed/)
+})
+
+it('a channel is applied in the maintenance window, and never backwards', async () => {
+  const site = await newSite()
+  await site.plug(await site.signed('1'))
+  let digest = await site.release('2')
+  const openChannel = async () => ({
+    ...(await openPackFiles('tag', [digest])),
+    digest,
+    [Symbol.asyncDispose]: async () => undefined,
+  })
+  const channels = new Channels({ ...site, openChannel })
+  const after = async (minutes: number): Promise<string> => {
+    await site.clock.pass(60_000 * minutes)
+    await channels.reconcile(onePass)
+    await site.readMedia()
+    return `${site.wanted()}: ${site.coordinator.channelNotes.get('shop')}`
+  }
+  expect(await after(59)).toMatch(/^1: .*opens at 01:00 UTC/)
+  expect(await after(2)).toBe('2: The channel has 2.')
+  digest = await site.release('1.5')
+  expect(await after(6)).toMatch(/^2: .*not newer than 2/)
+})
+
+it('only new chunks travel, also after an interruption, and a damaged blob is fetched again', async () => {
+  const { release, library, appStore } = await newSite()
+  const content = randomBytes(12e6)
+  const receive = async (path: string, most = Infinity): Promise<number> => {
+    const delivery = await openDelivery(path, {})
+    let bytes = 0
+    const counted = async (id: string): Promise<Uint8Array> => {
+      if (bytes > most) throw new Error('the laptop closes')
+      const chunk = await delivery.read(id)
+      bytes += chunk.length
+      return chunk
+    }
+    await library.receive(delivery.release.id, { fetch: counted, signal })
+    return bytes
+  }
+  const first = await release('1', content)
+  await expect(receive(first, 5e6)).rejects.toThrow(/closes/)
+  expect(await receive(first)).toBeLessThan(7.1e6)
+  expect(await receive(await release('2', Buffer.concat([content, randomBytes(1e5)])))).toBeLessThan(1.2e6)
+  const [blob] = blobsOf((await openDelivery(first, {})).release)
+  writeFileSync(appStore.pathOf(blob!), 'rot', { flag: 'r+' })
+  await library.verify([blob!])
+  await receive(first)
+  expect(readFileSync(appStore.pathOf(blob!)).equals(content)).toBe(true)
+  await expect(
+    appStore.download([{ sha256: '', list: '', bytes: 2 ** 52 }], { fetch: appStore.read, signal }),
+  ).rejects.toMatchObject({ code: 'ERR_APP_DISK' })
+})
+
+it('refuses a release that is truncated, edited or not signed', async () => {
+  const path = await (await newSite()).release('1')
+  const [whole, { release, read }] = [readFileSync(path, 'latin1'), await openDelivery(path, {})]
+  const edit = (text: string): string => text.replace('"adopts":false', '"adopts":true ')
+  await expect(
+    readRelease(release.id, async (id) => Buffer.from(edit(String(await read(id)))), verifier),
+  ).rejects.toThrow(/signature is invalid/)
+  writeFileSync(path, edit(whole), 'latin1')
+  await expect(openDelivery(path, {})).rejects.toThrow(/damaged/)
+  for (const bytes of [whole.length - 1, 40, 0]) {
+    truncateSync(path, bytes)
+    await expect(openDelivery(path, {})).rejects.toThrow(bytes === 0 ? /not a signed release/ : /truncated/)
+  }
+})

@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { appsOnMedia } from '../../../src/apps/iso-pack.ts'
+import { isFinal } from '../../../src/apps/record.ts'
+import type { Lab } from '../../../src/lab/lab.ts'
+import type { LabHost } from '../../../src/lab/state.ts'
+import { smallBase } from '../../support/small-base.ts'
+import { timeFactor } from '../../support/time-factor.ts'
+import {
+  attempt,
+  checkHello,
+  createFolder,
+  curlHello,
+  folderOf,
+  follow,
+  helloUntil,
+  hostsOn,
+  inNotes,
+  password,
+  printsSoon,
+  succeed,
+  writeHello,
+} from './hello.ts'
+
+// What happens to the application of hello.ts.
+
+/** Does to these hosts' disks what the installer does with the ISO's applications. */
+export async function copyFromIso(lab: Lab, hosts: readonly LabHost[]): Promise<void> {
+  const copy = await appsOnMedia(join(folderOf(lab), 'out/muster.iso'))
+  for (const { root } of hosts) await copy!(root)
+}
+
+/** No command reaches the site. */
+export async function installFromMedia(lab: Lab): Promise<void> {
+  createFolder(lab, await smallBase(lab.state.directory, { version: '1' }))
+  writeHello(lab, '1.0.0')
+  await follow(lab, 'Build a release')
+  await follow(lab, 'Install it with the machines')
+  await copyFromIso(lab, lab.hosts)
+  const { step, message } = await helloUntil(lab, (item) => isFinal(item.step))
+  assert.equal(step, 'running', message)
+  await printsSoon(lab, `${inNotes} '/busybox seq 1000 >/data/rows; echo written'`, /written/)
+  await checkHello(lab, '1.0.0')
+}
+
+/** Asks once a second during the work, and returns the different answers and errors. */
+export async function answersDuring(lab: Lab, work: () => Promise<void>): Promise<readonly string[]> {
+  const asked = [attempt(lab, curlHello(lab))]
+  const done = work().then(() => true)
+  while (!(await Promise.race([done, sleep(1_000)]))) asked.push(attempt(lab, curlHello(lab)))
+  return [...new Set((await Promise.all(asked)).map(({ stdout, stderr }) => stdout + stderr))].toSorted()
+}
+
+export async function upgrade(lab: Lab): Promise<void> {
+  writeHello(lab, '1.1.0')
+  const answers = await answersDuring(lab, async () => {
+    const output = await follow(lab, 'Upgrade it')
+    assert.match(output, /~ Deployment web\n[^]*image: example.com\/hello:latest@sha256:\w+ -> /)
+    assert.match(output, /hello +hello +1\.1\.0 +1\.1\.0 +1\.0\.0 +running/)
+    await checkHello(lab, '1.1.0')
+  })
+  assert.deepEqual(answers, ['1.0.0', '1.1.0'])
+  assert.match(await succeed(lab, 'helm list -n hello'), /web\s+hello\s.*deployed\s+web-1\.1\.0/)
+}
+
+export async function applyBroken(lab: Lab): Promise<void> {
+  writeHello(lab, '1.2.0', 'echo "$PASSWORD" >/dev/termination-log; exit 7', Math.max(15, 8 * timeFactor))
+  await succeed(lab, 'muster app build hello')
+  const answers = await answersDuring(lab, async () => {
+    const { code, stderr } = await attempt(lab, 'muster app apply out/hello-1.2.0.app')
+    assert.match(
+      stderr,
+      /hello 1\.2\.0 failed: pod web-\S+ on h\d+: container web exited with code 7.*Rolled back to 1\.1\.0\./,
+    )
+    assert.equal(code, 1)
+  })
+  assert.deepEqual(answers, ['1.1.0'])
+  await checkHello(lab, '1.1.0')
+  await printsSoon(
+    lab,
+    'kubectl describe nodes',
+    /muster\/os-version=\d.*MusterApplicationsCurrent +False.*Warning +AppFailed/s,
+  )
+  assert.ok(!(await succeed(lab, 'muster events')).includes(password))
+  const roots = hostsOn(lab).flatMap(({ root }) => [`${root}/var/lib/muster`, `${root}/var/log/*.log`])
+  assert.equal(
+    (await attempt(lab, `grep -rlsF -e ${password} -e ${btoa(password)} out apps ${roots.join(' ')}`)).stdout,
+    '',
+  )
+  await succeed(lab, 'muster app apply out/hello-1.1.0.app --no-backup')
+}
+
+/** The new machine's ISO has the first version too. */
+export async function checkNewNode(lab: Lab): Promise<void> {
+  await copyFromIso(lab, lab.hosts.slice(-1))
+  await printsSoon(lab, `ls ${lab.hosts.at(-1)!.root}/var/lib/rancher/muster/apps`, /^blobs\nmeta\n$/)
+  await checkHello(lab, '1.1.0')
+}
+
+/** After every node has lost the previous version's image. */
+export async function rollBack(lab: Lab): Promise<void> {
+  const images = 'k3s ctr --address /run/k3s/containerd/containerd.sock --namespace k8s.io images'
+  for (const { name } of hostsOn(lab))
+    await succeed(lab, `${images} ls -q | grep example.com/hello | xargs ${images} rm`, name)
+  await follow(lab, 'Go back')
+  await checkHello(lab, '1.0.0')
+}
