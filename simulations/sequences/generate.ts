@@ -1,11 +1,6 @@
 import type { Random } from '../../src/core/model/random.ts'
 import { stream } from '../kernel/streams.ts'
-import {
-  commandOperations,
-  type OperationName,
-  operationNames,
-  volumeOperations,
-} from './operations/names.ts'
+import { commandOperations, type OperationName, operationNames, shopOperations } from './operations/names.ts'
 import type { Cut, Mishaps, Sequence } from './sequence.ts'
 
 const seededSteps = 3
@@ -13,6 +8,9 @@ const pairsPerTour = 6
 
 /** No command makes more requests before it only polls. */
 const requestsMax = 16
+
+/** The shop's model has one set of objects, so its site cannot split. */
+const fitsShop = (name: OperationName): boolean => name !== 'heal'
 
 function mishapsOf(random: Random): Mishaps {
   const chance = (share: number): boolean => random.unit() < share
@@ -43,21 +41,37 @@ export function seeded(seed: number): Sequence {
   return { ...sequenceOf(`--seed ${seed}`, seed, names), hasFolder: seed % 4 === 0 }
 }
 
-/** The commands for volumes, among others that concern them. */
+/** Each command for volumes or applications follows any operation, on a site that has both. */
 export function seededWithShop(seed: number): Sequence {
-  const random = stream(seed, 'volumes')
-  const pool = [...volumeOperations, 'power cut', 'backup', 'operator add', 'token rotate'] as const
-  const names = Array.from({ length: seededSteps + 1 }, () => pool[random.below(pool.length)]!)
-  return { ...sequenceOf(`--volumes --seed ${seed}`, seed, names), hasShop: true }
+  const random = stream(seed, 'shop')
+  const anything = [...operationNames.filter(fitsShop), ...shopOperations]
+  const names = [anything, shopOperations, anything, shopOperations].map(
+    (pool) => pool[random.below(pool.length)]!,
+  )
+  return { ...sequenceOf(`--shop --seed ${seed}`, seed, names), hasShop: true }
 }
 
-/** Sequences in which each command directly follows each once: a random Euler tour (Hierholzer), cut into pieces. */
+/** Sequences in which each command directly follows each once. */
 export function tours(): readonly Sequence[] {
+  return toursOf('--tour', commandOperations, () => commandOperations)
+}
+
+/** The same for the pairs with a command for volumes or applications. */
+export function toursWithShop(): readonly Sequence[] {
+  const all = [...commandOperations.filter(fitsShop), ...shopOperations]
+  const followers = (name: OperationName) => (shopOperations.includes(name) ? all : shopOperations)
+  return toursOf('--shop --tour', all, followers).map((tour) => ({ ...tour, hasShop: true }))
+}
+
+/** A random Euler tour (Hierholzer), cut into pieces. */
+function toursOf(
+  flags: string,
+  names: readonly OperationName[],
+  followersOf: (name: OperationName) => readonly OperationName[],
+): readonly Sequence[] {
   const random = stream(0, 'tour')
-  const unused = new Map<OperationName, OperationName[]>(
-    commandOperations.map((name) => [name, random.sample(commandOperations, Infinity)]),
-  )
-  const path: OperationName[] = [commandOperations[0]]
+  const unused = new Map(names.map((name) => [name, random.sample(followersOf(name), Infinity)]))
+  const path = names.slice(0, 1)
   const tour: OperationName[] = []
   while (path.length > 0) {
     const next = unused.get(path.at(-1)!)!.pop()
@@ -65,6 +79,6 @@ export function tours(): readonly Sequence[] {
     else path.push(next)
   }
   return Array.from({ length: Math.ceil((tour.length - 1) / pairsPerTour) }, (_, index) =>
-    sequenceOf(`--tour ${index}`, index, tour.slice(index * pairsPerTour, (index + 1) * pairsPerTour + 1)),
+    sequenceOf(`${flags} ${index}`, index, tour.slice(index * pairsPerTour, (index + 1) * pairsPerTour + 1)),
   )
 }

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import { cases } from './cases.ts'
-import { seeded, seededWithShop, tours } from './generate.ts'
+import { seeded, seededWithShop, tours, toursWithShop } from './generate.ts'
 import { Player, report } from './player.ts'
 import { runMutants } from './run-mutants.ts'
 import type { Sequence } from './sequence.ts'
@@ -8,11 +8,12 @@ import type { Sequence } from './sequence.ts'
 const usage = `Usage: npm run sequences -- [--workers N] WHAT
 
   --seeds N [--seed-start S]          sequences that are drawn from seeds
-  --volumes                           with --seeds or --seed: on a site whose pod writes to volumes
   --pairs                             every ordered pair of commands
   --cases                             the sequences that once went wrong
   --mutants [--only NAME]             takes fixes out, and expects failures
-  --seed S | --tour N | --case NAME   one sequence, with all output and logs`
+  --seed S | --tour N | --case NAME   one sequence, with all output and logs
+
+With --shop, seeds and pairs have the commands for volumes and applications, and a pod that writes to volumes.`
 
 /** A player grows by some megabytes with each sequence. A new one needs seconds to warm up. */
 const sequencesPerPlayer = 200
@@ -27,7 +28,7 @@ function readFlags() {
   const many = { seeds: text, 'seed-start': text, pairs: flag, cases: flag, mutants: flag, only: text }
   try {
     return parseArgs({
-      options: { ...many, seed: text, tour: text, case: text, workers: text, volumes: flag },
+      options: { ...many, seed: text, tour: text, case: text, workers: text, shop: flag },
     }).values
   } catch {
     return refuse()
@@ -39,15 +40,15 @@ function positive(text = '1'): number {
 }
 
 function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
-  const draw = flags.volumes === true ? seededWithShop : seeded
+  const [draw, pairs] = flags.shop === true ? [seededWithShop, toursWithShop] : [seeded, tours]
   const start = positive(flags['seed-start'])
   if (flags.seeds !== undefined)
     return Array.from({ length: positive(flags.seeds) }, (_, at) => draw(start + at))
   if (flags.seed !== undefined) return [draw(positive(flags.seed))]
-  if (flags.pairs === true) return tours()
+  if (flags.pairs === true) return pairs()
   if (flags.cases === true) return cases
   const names = [`--case ${flags.case}`, `--tour ${flags.tour}`]
-  return [[...cases, ...tours()].find(({ name }) => names.includes(name)) ?? refuse()]
+  return [[...cases, ...pairs()].find(({ name }) => names.some((end) => name.endsWith(end))) ?? refuse()]
 }
 
 /** Returns the number of failures. */

@@ -5,7 +5,7 @@ import { checkFolder } from './folder.ts'
 import { operations } from './operations/all.ts'
 import { checkApps } from './operations/apps.ts'
 import { bootstrap } from './operations/arrange.ts'
-import { shopRuns } from './operations/volumes.ts'
+import { keepingData } from './operations/volumes.ts'
 import { Owner } from './owner.ts'
 import { fullPaths } from './sandbox/files.ts'
 import { inVirtualTime, sleep } from './sandbox/time.ts'
@@ -29,8 +29,7 @@ async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
     owner.assume({ objects: server.etcd!.writes })
     site.tell(`# ${JSON.stringify(step)}`)
     owner.step = step
-    await operations[step.run](owner)
-    if (site.shop) await shopRuns(owner).then(() => (site.shop!.accepted = undefined))
+    await (site.shop ? keepingData(owner, step.run, operations[step.run]) : operations[step.run](owner))
     await checkApps(owner)
     if (site.folder !== '') await checkFolder(owner, owner.pick(owner.nodes))
   }

@@ -4,15 +4,15 @@ import { commandsOfPage } from '../../test/support/page-commands.ts'
 import { sample } from '../../test/support/sample.ts'
 import { mutatedSources } from '../mutants/apply.ts'
 import { cases } from './cases.ts'
-import { tours } from './generate.ts'
+import { tours, toursWithShop } from './generate.ts'
 import { mutants } from './mutants.ts'
-import { appOperations, commandOperations, leftOut, volumeOperations } from './operations/names.ts'
+import { commandOperations, leftOut, shopOperations } from './operations/names.ts'
 import { Player, report } from './player.ts'
 
 test('every command is in the sequences, or is left out for a reason', () => {
   const names = commands.map(({ path, aliases = [] }) => [path, ...aliases].map((words) => words.join(' ')))
   const listed = [
-    ...[...commandOperations, ...volumeOperations, ...appOperations].map((name) => name.split(',')[0]!),
+    ...[...commandOperations, ...shopOperations].map((name) => name.split(',')[0]!),
     ...Object.values(leftOut).flatMap((list) => list.split(/,\s+/)),
   ]
   const matches = (entry: string, spellings: readonly string[]): boolean =>
@@ -21,11 +21,13 @@ test('every command is in the sequences, or is left out for a reason', () => {
   expect(listed.filter((entry) => !names.some((name) => matches(entry, name)))).toEqual([])
 })
 
-test('the tours have every ordered pair of commands', () => {
-  const pairs = tours().flatMap(({ steps }) =>
+test('the tours have every ordered pair of commands, except `heal` with the shop', () => {
+  const pairs = [...tours(), ...toursWithShop()].flatMap(({ steps }) =>
     steps.slice(1).map(({ run }, at) => `${steps[at]!.run}; ${run}`),
   )
-  expect(new Set(pairs).size).toBe(commandOperations.length ** 2)
+  expect(new Set(pairs).size).toBe(
+    (commandOperations.length + shopOperations.length) ** 2 - 2 * shopOperations.length,
+  )
 })
 
 test('the sequences follow every command of the page on keys', () => {

@@ -4,6 +4,7 @@ import { appPaths } from '../../../src/apps/places.ts'
 import { isFinal } from '../../../src/apps/record.ts'
 import { demand } from '../beliefs.ts'
 import type { Owner } from '../owner.ts'
+import type { Mishaps } from '../sequence.ts'
 import { partsOf, writeRelease } from '../site/apps.ts'
 
 /** Empty: there is none. */
@@ -70,9 +71,15 @@ export async function checkApps(owner: Owner): Promise<void> {
 }
 
 /** A command that succeeds does what it promises. Any other does that or nothing, and none changes another belief. */
-async function attempt(owner: Owner, line: string, after: Versions, exitCode = 0): Promise<void> {
-  const { exit, stderr } = await owner.suffer(`${line} ${owner.signed}`, owner.pick(owner.nodes), owner.step)
-  demand(exit === exitCode || exit === 'interrupted' || owner.step.full !== undefined, 'succeeds', stderr)
+async function attempt(
+  owner: Owner,
+  line: string,
+  after: Versions,
+  mishaps: Mishaps,
+  exitCode = 0,
+): Promise<void> {
+  const { exit, stderr } = await owner.suffer(`${line} ${owner.signed}`, owner.pick(owner.nodes), mishaps)
+  demand(exit === exitCode || exit === 'interrupted' || mishaps.full !== undefined, 'succeeds', stderr)
   await owner.expect([{}])
   await expectOne(owner, after, ...(exit === 0 ? [] : [believed(owner)]))
 }
@@ -86,25 +93,44 @@ async function nextRelease(owner: Owner, ending = ''): Promise<Versions & { read
   }
 }
 
+async function apply(owner: Owner, mishaps: Mishaps, flags = ''): Promise<void> {
+  const next = await nextRelease(owner)
+  await attempt(owner, `app apply ${next.path} ${flags}`, next, mishaps)
+}
+
+/** Applies releases until the site has such a version. */
+async function arrange(owner: Owner, version: keyof Versions): Promise<Versions> {
+  while (believed(owner)[version] === '') await apply(owner, {})
+  return believed(owner)
+}
+
 export const apps = {
-  async 'app apply'(owner: Owner) {
-    const next = await nextRelease(owner)
-    await attempt(owner, `app apply ${next.path}`, next)
-  },
+  'app apply': (owner: Owner) => apply(owner, owner.step),
 
   async 'app apply, broken'(owner: Owner) {
-    await attempt(owner, `app apply ${(await nextRelease(owner, '-broken')).path}`, believed(owner), 1)
+    const before = await arrange(owner, 'running')
+    await attempt(owner, `app apply ${(await nextRelease(owner, '-broken')).path}`, before, owner.step, 1)
   },
 
   async 'app rollback'(owner: Owner) {
-    const { running, previous } = believed(owner)
-    await attempt(owner, 'app rollback shop', { running: previous, previous: running })
+    const { running, previous } = await arrange(owner, 'previous')
+    const isRolledBack = running.localeCompare(previous, 'en', { numeric: true }) < 0
+    await attempt(
+      owner,
+      'app rollback shop',
+      isRolledBack ? { running, previous } : { running: previous, previous: running },
+      owner.step,
+    )
   },
 
-  'app remove': (owner: Owner) => attempt(owner, 'app remove shop', { running: '', previous: '' }),
+  async 'app remove'(owner: Owner) {
+    await arrange(owner, 'running')
+    await attempt(owner, 'app remove shop', { running: '', previous: '' }, owner.step)
+  },
 
   /** Writes two sticks, and plugs in the newer one first. */
   async stick(owner: Owner) {
+    if (owner.site.folder === '') await apply(owner, {}, '--delegate')
     const [old, next] = [await nextRelease(owner), await nextRelease(owner)]
     for (const { path, running } of [old, next]) {
       mkdirSync(running)

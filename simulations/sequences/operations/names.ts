@@ -31,14 +31,8 @@ export const commandOperations = [
   'rollout abort',
 ] as const
 
-/** Only the cases have these. Once one has run, the application is checked after every step. */
-export const appOperations = [
-  'app apply',
-  'app apply, broken',
-  'app rollback',
-  'app remove',
-  'stick',
-] as const
+/** Once one has run, the application is checked after every step. */
+const appOperations = ['app apply', 'app apply, broken', 'app rollback', 'app remove', 'stick'] as const
 
 /** What else happens to a site between two commands. */
 const events = [
@@ -51,8 +45,7 @@ const events = [
 
 export const operationNames = [...commandOperations, ...events] as const
 
-/** For a site with the shop. */
-export const volumeOperations = [
+const volumeOperations = [
   'volume backup',
   'volume move',
   'volume move, from a dead node',
@@ -61,6 +54,9 @@ export const volumeOperations = [
   'volume discard',
   'leave, with a volume',
 ] as const
+
+/** For a site with the shop. */
+export const shopOperations: readonly OperationName[] = [...volumeOperations, ...appOperations]
 
 type VolumeFault =
   | 'power cut at every step of a move'

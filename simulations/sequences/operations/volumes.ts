@@ -7,9 +7,10 @@ import { Process, sleep } from '../sandbox/time.ts'
 import type { Machine } from '../site/machine.ts'
 import { claimsPath } from '../site/shop.ts'
 import { dispensable, nodeThat, otherThan, switchOff, untilMissed } from './arrange.ts'
+import type { OperationName } from './names.ts'
 
 /** Waits until no move is under way, and the pod runs. Returns its node. The shop itself checks the data. */
-export function shopRuns(owner: Owner): Promise<Machine> {
+function shopRuns(owner: Owner): Promise<Machine> {
   const shop = owner.site.shop!
   return owner.until(() => {
     const objects = JSON.stringify(shop.objects)
@@ -30,6 +31,26 @@ export async function acceptLoss(owner: Owner): Promise<string> {
   const output = await owner.must('volume backup', await shopRuns(owner))
   shop.accepted = [before, Infinity]
   return /\d\S+Z/.exec(output)![0]
+}
+
+/** These may take away the volumes' machine without a move. */
+const losesMachine: readonly OperationName[] = ['remove', 'ban', 'unblock', 'rekey', 'server is replaced']
+
+/** After any operation, the pod runs with its data. If its machine is gone, the owner follows the manual. */
+export async function keepingData(
+  owner: Owner,
+  name: OperationName,
+  operation: (owner: Owner) => Promise<unknown>,
+): Promise<void> {
+  const shop = owner.site.shop!
+  const mayStrand = losesMachine.includes(name)
+  if (mayStrand) await acceptLoss(owner)
+  await operation(owner)
+  const { node } = shop.volumes.find(({ claim }) => claim === 'shop/db') ?? {}
+  if (mayStrand && !owner.nodes.some((each) => each.name === node))
+    await owner.must(moving(owner), owner.pick(owner.nodes))
+  await shopRuns(owner)
+  shop.accepted = undefined
 }
 
 async function elsewhere(owner: Owner): Promise<Machine> {

@@ -57,8 +57,9 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
       await step()
       write(join(target, name, 'rows'), rows)
     },
-    check: async (repository) =>
-      void readdirSync(join(repository.path, 'snapshots')).forEach((id) => open(repository, id)),
+    async check(repository): Promise<undefined> {
+      for (const id of readdirSync(join(repository.path, 'snapshots'))) open(repository, id)
+    },
     users: async () =>
       shop.running?.on === machine
         ? [{ uid: 'till', cgroup: '', containers: [], volumes: shop.running.volumes.map(({ name }) => name) }]

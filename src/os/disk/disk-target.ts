@@ -196,7 +196,9 @@ class FileDiskTarget implements DiskTarget {
     const directory = await mkdtemp(join(tmpdir(), 'muster-data-'))
     try {
       await this.#tool(['mount', '-t', 'ext4', ...source, directory])
-      await work(directory).finally(() => this.#tool(['umount', directory]))
+      await using mount = new AsyncDisposableStack()
+      mount.defer(() => this.#tool(['umount', directory]))
+      await work(directory)
     } finally {
       await rmdir(directory).catch(() => undefined)
     }
