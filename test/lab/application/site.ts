@@ -8,6 +8,7 @@ import { newNetwork, writeOperatorKey } from '../../../src/client/operator.ts'
 import { labCloudConfig } from '../../../src/lab/cloud-config.ts'
 import { createLab, type Lab } from '../../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
+import { labHome } from '../../../src/lab/state.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { imageIn } from '../support/rollout.ts'
 import { useRestic } from './database.ts'
@@ -42,13 +43,20 @@ export async function createShopSite(
   }
 }
 
-/** A server's first trial restore is due after an hour. In this bundle, one also follows each `muster backup`. */
+export function trialsWanted(lab: string): string {
+  return join(labHome.directoryOf(lab), 'trials-wanted')
+}
+
+/** A server's first trial restore is due after an hour. In this bundle, one also follows each backup while a file asks for it. */
 async function bundleWithEarlyTrials(name: string): Promise<string> {
   const path = fileURLToPath(new URL(`../../../.cache/lab/${name}.js`, import.meta.url))
   const transform = (code: string, id: string): string | undefined => {
     if (!id.endsWith('src/agent/features/backups/taker.ts')) return undefined
     assert.ok(code.includes('if (isTrialDue('), `${id} no longer asks isTrialDue`)
-    return code.replace('if (isTrialDue(', "if (reason === 'request' || isTrialDue(")
+    return code.replace(
+      'if (isTrialDue(',
+      `if (process.getBuiltinModule('fs').existsSync(${JSON.stringify(trialsWanted(name))}) || isTrialDue(`,
+    )
   }
   await bundleCommand(path, [{ name: 'early-trials', transform }])
   return path

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { address4Of } from '../../../src/lab/addresses.ts'
 import { startInBackground } from '../../../src/lab/background.ts'
@@ -26,6 +26,7 @@ import {
 import { withShop } from './manifest.ts'
 import { type Outages, outagesOf } from './samples.ts'
 import { checkShop, samplesSince, shopAnswers, volumeHost } from './shop.ts'
+import { trialsWanted } from './site.ts'
 
 // What happens to the site of site.ts. Each step starts and ends with three working servers, and keeps no state outside
 // the lab, so that it can run alone.
@@ -201,6 +202,7 @@ async function restoreOnTrial(lab: Lab): Promise<void> {
   const trials = (): readonly string[] =>
     hostsOn(lab).flatMap((host) => lab.log(host).match(/the trial restore of backup .*/g) ?? [])
   const before = trials()
+  writeFileSync(trialsWanted(lab.name), '')
   await muster(lab, 'backup', join(lab.state.directory, 'site.age'), '--force')
   const outcome = await eventually(
     lab,
@@ -208,6 +210,7 @@ async function restoreOnTrial(lab: Lab): Promise<void> {
     120,
     async () => trials().find((line) => !before.includes(line)),
   )
+  rmSync(trialsWanted(lab.name))
   assert.match(outcome, /backup \w+ passed/)
   // Where kubectl looks on a real machine. The lab's KUBECONFIG names another file.
   for (const host of hostsOn(lab))
