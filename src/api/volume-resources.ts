@@ -38,6 +38,8 @@ export interface VolumeIntent {
   readonly at?: number | undefined
   /** The PersistentVolume whose backups a restore uses, if the claim has had several. */
   readonly fromVolume?: string | undefined
+  /** The id of the node whose data is used, even if the cluster cannot confirm that it had the volume. */
+  readonly fromNode?: string | undefined
   readonly newClaim?: string | undefined
   /** A key that may read the off-site bucket. */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined

@@ -392,6 +392,8 @@ export interface VolumeOptions extends RequestOptions {
   readonly at?: Date | undefined
   /** Restores the backups of this PersistentVolume, if the claim has had several. */
   readonly fromVolume?: string | undefined
+  /** The id of the node whose data is used, even if the cluster cannot confirm that it had the volume. */
+  readonly fromNode?: string | undefined
   /** Restores into a new claim of this name. */
   readonly newClaim?: string | undefined
   /** Stops the operation that the same call has started. */

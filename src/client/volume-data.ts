@@ -41,7 +41,7 @@ const signerNotes = {
   reachable: '',
   unreachable: '',
   banned: ', which is banned. A backup from after it was stolen may be forged.',
-  unknown: ', which is not in this cluster. Make sure that it was your node.',
+  unknown: ', which is not a current node.',
 }
 
 export async function listVolumeBackups(session: Session, word?: string): Promise<VolumeBackupList> {
@@ -69,14 +69,14 @@ export async function changeVolumes(
   options: VolumeOptions,
   check: (change: VolumeChange) => void = () => undefined,
 ): Promise<VolumeResult> {
-  const { to, at, fromVolume, credentials } = options
+  const { to, at, fromVolume, fromNode, credentials } = options
   const claims = await claimsOf(session, words)
   const [newClaim] = await claimsOf(
     session,
     options.newClaim === undefined ? [] : [options.newClaim],
     claims[0]?.split('/')[0],
   )
-  const intent = { action, claims, to, at: at && secondsOf(at), fromVolume, newClaim, credentials }
+  const intent = { action, claims, to, at: at && secondsOf(at), fromVolume, fromNode, newClaim, credentials }
   const proposal = await request(session, 'POST /v1/volumes/proposal', intent)
   const { changes, digest, running, toId } = proposal
   changes.forEach(check)
@@ -194,17 +194,10 @@ export async function saveVolume(
 ): Promise<VolumeBackup> {
   const { signal } = session
   if (await exists(path)) throw usage(`${path} exists: choose another name`)
-  await runProgram(['restic', 'version']).catch(() => {
+  const version = await runProgram(['restic', 'version']).catch(() => {
     throw failed('restic is not installed on this computer', 'Install it, and run the command again.')
   })
-  const backup = lastBackup(
-    (await listVolumeBackups(session, word)).items.filter(
-      ({ volume }) => volume === (options.fromVolume ?? volume),
-    ),
-    options.at && secondsOf(options.at),
-  )
-  if (backup === undefined)
-    throw failed(`found no such backup of ${word}`, `See \`muster volume list ${word}\`.`)
+  const backup = await chooseBackup(session, word, options)
   const invalid = failed('the node sent an invalid name', 'Ask another node.')
   if (!directoryPattern.test(backup.directory) || !/^[0-9a-f]{64}$/.test(backup.snapshot)) throw invalid
   await mkdir(dirname(resolve(path)), { recursive: true })
@@ -243,6 +236,8 @@ export async function saveVolume(
     backup.snapshot,
     '--target',
     files,
+    // Since 0.15.
+    ...(version.stdout.startsWith('restic 0.14.') ? [] : ['--sparse']),
   ]
   const { exitCode, stderr } = await runProgram(command, { environment, signal, timeoutMs: resticMs })
   if (exitCode !== 0)
@@ -252,6 +247,26 @@ export async function saveVolume(
     )
   await rename(join(files, backup.directory), path)
   return backup
+}
+
+/** As in place, the claim's own volume comes before its earlier ones. */
+async function chooseBackup(
+  session: Session,
+  word: string,
+  { at, fromVolume }: VolumeOptions,
+): Promise<VolumeBackup> {
+  const { items } = await listVolumeBackups(session, word)
+  const own = (await session.call('GET /v1/volumes')).items.find(
+    ({ claim, state }) => claim === items[0]?.claim && state !== 'set-aside' && state !== 'orphaned',
+  )
+  const lastOf = (name: string | undefined): VolumeBackup | undefined =>
+    lastBackup(
+      items.filter(({ volume }) => volume === (name ?? volume)),
+      at && secondsOf(at),
+    )
+  const backup = lastOf(fromVolume ?? own?.name) ?? lastOf(fromVolume)
+  if (backup) return backup
+  throw failed(`found no such backup of ${word}`, `See \`muster volume list ${word}\`.`)
 }
 
 export function resultText({ node, changes }: VolumeResult): string {

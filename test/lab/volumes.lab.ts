@@ -12,8 +12,9 @@ import { switchOf } from '../../src/lab/hosts.ts'
 import { type Lab, openLab } from '../../src/lab/lab.ts'
 import { labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
-import { realK3s, statuses } from '../support/site.ts'
+import { realK3s, statuses, until } from '../support/site.ts'
 import { provideMinio } from '../support/tools.ts'
+import * as faults from './application/database-faults.ts'
 import * as database from './application/database.ts'
 import { settled } from './support/disasters.ts'
 import { hostsOf } from './support/kubernetes.ts'
@@ -58,36 +59,73 @@ afterAll(async () => {
 async function loseAllMachines(): Promise<void> {
   const [file, credentials] = [join(lab.state.directory, 'site.age'), join(lab.state.directory, 'reader.env')]
   writeFileSync(credentials, `AWS_ACCESS_KEY_ID=${user}\nAWS_SECRET_ACCESS_KEY=${secret}\n`)
-  await whole()
   const { code, stderr } = await lab.exec('h1', ['muster', 'backup', file, '--force'])
   assert.equal(code, 0, stderr)
   assert.ok((await database.backUp(lab)).places.includes('s3'))
   await Promise.all(lab.hosts.map(({ name }) => lab.cutPower(name)))
   await Promise.all(lab.hosts.map(({ name }) => lab.wipe(name)))
   await whole()
-  await database.keepsRows(lab, async () => {
-    const output = await database.signed(lab, 'restore', file, '--s3-credentials', credentials)
-    assert.match(output, /default\/till is on/)
-    return output
-  })
+  await database.keepsRows(lab, () => bringBack('restore', file, '--s3-credentials', credentials))
+}
+
+/** Of two nodes, one is the server. */
+async function placeOnWorker(): Promise<void> {
+  if (nodes === 2 && !hostsOf(await statuses(lab), 'worker').includes(database.databaseHost(lab)))
+    await database.moveDatabase(lab)
+}
+
+/** One server survives, without the volume. */
+async function recover(): Promise<void> {
+  const hosts = database.hostsOn(lab)
+  const survivor = hosts.find((host) => host !== database.databaseHost(lab))
+  const lost = hosts.filter((host) => host !== survivor)
+  await database.backUp(lab)
+  await Promise.all(lost.map((host) => lab.cutPower(host)))
+  await until(lab, 'the survivor misses the others', 60, (said) => [...said.values()][0]?.members.alive === 1)
+  await database.keepsRows(lab, () => bringBack('recover', '--lost', lost.join()))
+  await Promise.all(lost.map((host) => lab.start(host)))
+}
+
+async function bringBack(...words: readonly string[]): Promise<string> {
+  const output = await database.signed(lab, ...words)
+  assert.match(output, /default\/till is on/)
+  return output
+}
+
+/** A new machine takes its place. */
+async function leave(): Promise<void> {
+  await placeOnWorker()
+  const host = database.databaseHost(lab)
+  await lab.add()
+  await whole()
+  await database.keepsRows(lab, () => database.succeed(lab, ['muster', 'node', 'leave'], '', host))
+  assert.notEqual(database.databaseHost(lab), host)
+  await lab.cutPower(host)
 }
 
 const steps: Record<string, () => Promise<unknown>> = {
-  starts: () => whole().then(() => database.startDatabase(lab)),
+  starts: () => database.startDatabase(lab),
   'is read with plain restic': () => database.readWithPlainRestic(lab),
   'passes its check in 20 backups': () => database.checkBackups(lab),
   'is restored in place': () =>
     database.keepsRows(lab, () => database.signed(lab, 'volume', 'restore', 'till')),
+  'is restored to a new claim and to a directory': () => database.restoreElsewhere(lab),
+  'thaws if the agent is killed': () => faults.killAgentInPause(lab),
   ...(nodes > 1 && {
     moves: () => database.moveDatabase(lab),
-    'survives a dead node': async () => {
-      if (nodes === 2 && hostsOf(await statuses(lab), 'control-plane').includes(database.databaseHost(lab)))
-        await database.moveDatabase(lab)
-      await database.loseDatabaseHost(lab)
-    },
+    'is restored from a damaged repository': () => faults.damageRepository(lab),
+    'is reported if its holders are full': () => faults.fillHolders(lab),
+    'refuses a second move': () => faults.moveTwice(lab),
+    'survives a power cut in a move': () => faults.cutPowerInMove(lab),
+    'survives a dead node': () => placeOnWorker().then(() => database.loseDatabaseHost(lab)),
   }),
+  ...(nodes > 2 && { 'comes back with recover': recover }),
   'survives the loss of all machines': loseAllMachines,
-  'is deleted with its claim': () => whole().then(() => database.deleteDatabase(lab)),
+  ...(nodes > 1 && {
+    'follows when its node leaves': leave,
+    'is restored after its claim was deleted in a move': () => faults.deleteClaimInMove(lab),
+  }),
+  'is deleted with its claim': () => database.deleteDatabase(lab),
 }
 
 let unfinished = ''
@@ -95,6 +133,7 @@ for (const [title, checkStep] of Object.entries(steps))
   it(`the database ${title}`, async (context) => {
     context.skip(unfinished !== '', `"${unfinished}" failed before`)
     unfinished = title
+    await whole()
     await checkStep()
     unfinished = ''
   })

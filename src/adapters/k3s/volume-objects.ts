@@ -1,8 +1,8 @@
-import type { VolumeShape } from '../../core/model/volumes.ts'
+import type { LocalVolume, VolumeShape } from '../../core/model/volumes.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { KubeAnswer, KubeApi, KubeRequest } from './kube-api.ts'
 import { hasFinished, isReady, type KubeObject, listAll, type Taint } from './kube-objects.ts'
-import { localVolumeOf, type PersistentVolume, type Requirement } from './volumes.ts'
+import { localVolumeOf, type PersistentVolume, type Requirement, writersWith } from './volumes.ts'
 
 /** A pod that has not finished, and names claims. */
 export interface ClaimingPod {
@@ -118,7 +118,7 @@ export class VolumeObjects {
    */
   async point(
     { metadata, spec }: PersistentVolume,
-    to: { readonly node: string; readonly path: string },
+    to: { readonly node: string; readonly path: string; readonly writer?: string },
     isRetained: boolean,
   ): Promise<void> {
     const path = `${volumes}/${metadata.name}`
@@ -136,11 +136,25 @@ export class VolumeObjects {
       await this.#ask({ path, method: 'DELETE', body: { preconditions: { uid } } }, 404)
       await patch({ metadata: { uid, finalizers: null } })
     }
-    const annotations = { ...metadata.annotations, 'local.path.provisioner/selected-node': to.node }
+    const annotations = {
+      ...metadata.annotations,
+      'local.path.provisioner/selected-node': to.node,
+      ...(to.writer && writersWith(metadata.annotations, to.path, to.writer)),
+    }
     const nodeSelectorTerms = [{ matchExpressions: [{ key: hostname, operator: 'In', values: [to.node] }] }]
     const place = { local: { path: to.path }, nodeAffinity: { required: { nodeSelectorTerms } } }
     const body = { metadata: { ...metadata, annotations }, spec: { ...spec, ...policy, ...place } }
     await this.#ask({ path: volumes, method: 'POST', body })
+  }
+
+  /** For a volume that the provisioner has created. */
+  async recordWriter({ name, path: directory }: LocalVolume, writer: string): Promise<void> {
+    const path = `${volumes}/${name}`
+    const found = await this.#get<PersistentVolume>(path)
+    if (found?.spec.local?.path !== directory) return
+    const { resourceVersion, annotations } = found.metadata
+    const metadata = { resourceVersion, annotations: writersWith(annotations, directory, writer) }
+    await this.#ask({ path, method: 'PATCH', body: { metadata } }, 404, 409)
   }
 
   /** The volume of a claim: empty if it has none or is being deleted, and undefined if there is no such claim. */

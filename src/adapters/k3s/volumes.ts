@@ -1,5 +1,6 @@
 import { basename, dirname, join } from 'node:path'
-import { directoryPattern, type LocalVolume } from '../../core/model/volumes.ts'
+import { isObject, parseJson } from '../../core/model/json.ts'
+import { directoryOf, directoryPattern, type LocalVolume } from '../../core/model/volumes.ts'
 import { exists, namesIn } from '../../system/files.ts'
 import type { KubeApi } from './kube-api.ts'
 import type { KubeObject } from './kube-objects.ts'
@@ -39,6 +40,9 @@ export interface PersistentVolume {
     }
   }
 }
+
+const writersKey = 'muster/writers'
+const writersKept = 8
 
 const metadata = { name: 'muster-volumes' }
 const configMaps = '/api/v1/namespaces/kube-system/configmaps'
@@ -141,7 +145,7 @@ export class Volumes {
 }
 
 export function localVolumeOf({
-  metadata: { name, creationTimestamp = '' },
+  metadata: { name, creationTimestamp = '', annotations },
   spec,
 }: PersistentVolume): LocalVolume | undefined {
   const nodes = (spec.nodeAffinity?.required?.nodeSelectorTerms ?? [])
@@ -162,5 +166,19 @@ export function localVolumeOf({
     path: (local ?? hostPath)?.path ?? '',
     createdAt: Date.parse(creationTimestamp) / 1_000 || 0,
     ...(isProvisioned && { shape: { storageClass, capacity: capacity?.storage ?? '' } }),
+    ...(annotations?.[writersKey] && { writers: writersIn(annotations) }),
   }
+}
+
+type Annotations = PersistentVolume['metadata']['annotations']
+
+/** The annotation that also records this node for the generation of this path. */
+export function writersWith(annotations: Annotations, path: string, node: string): Record<string, string> {
+  const all = Object.entries({ ...writersIn(annotations), [directoryOf(path).generation]: node })
+  return { [writersKey]: JSON.stringify(Object.fromEntries(all.slice(-writersKept))) }
+}
+
+function writersIn(annotations: Annotations): Readonly<Record<number, string>> {
+  const found = parseJson(annotations?.[writersKey] ?? '')
+  return isObject(found) ? (found as Record<number, string>) : {}
 }

@@ -22,6 +22,11 @@ const yes: Flag = { type: 'boolean', short: 'y', summary: 'do not ask for confir
 
 const changeFlags: Readonly<Record<string, Flag>> = {
   to: { type: 'string', value: 'NODE', summary: 'the node that gets the volume' },
+  'from-node': {
+    type: 'string',
+    value: 'ID',
+    summary: "use this node's data, even if the cluster cannot confirm that it had the volume",
+  },
   cancel: {
     type: 'boolean',
     summary: 'stop what the same command has started, and leave the volume as it was',
@@ -114,7 +119,9 @@ deleted is created again. If the command is interrupted, the restore goes on.`,
       )
         throw usage('--to-dir, --to-claim and --from-volume take one claim')
       if (directory === undefined) return change(invocation, 'restoreVolumes')
-      const other = ['to', 'to-claim', 'cancel', 's3-credentials'].find((name) => flags.isSet(name))
+      const other = ['to', 'to-claim', 'from-node', 'cancel', 's3-credentials'].find((name) =>
+        flags.isSet(name),
+      )
       if (other !== undefined) throw usage(`--to-dir cannot be combined with --${other}`)
       const { dateText } = await import('../../client/volume-data.ts')
       const { claim, takenAt } = await (
@@ -190,6 +197,7 @@ function volumeOptionsOf(invocation: Invocation): VolumeOptions {
     to: flags.text('to'),
     at: at === undefined ? undefined : timeOf(at),
     fromVolume: flags.text('from-volume'),
+    fromNode: flags.text('from-node'),
     newClaim: flags.text('to-claim'),
     cancel: flags.isSet('cancel'),
     backupKey: flags.text('backup-key'),

@@ -53,6 +53,8 @@ export interface LocalVolume {
   readonly shape?: VolumeShape
   /** Those of its claim that begin with `muster/backup`. */
   readonly annotations?: Readonly<Record<string, string>>
+  /** The id of the node that each of its last generations was on. Servers record it, and a name may be reused. */
+  readonly writers?: Readonly<Record<number, string>>
 }
 
 export interface OpenRepository {

@@ -26,7 +26,7 @@ async function newSession(routes: object, change: Partial<VolumeChange> = {}) {
     'GET /v1/volumes': () => list,
     'GET /v1/status': () => ({ assignment: { name: 'h1' } }),
     'POST /v1/volumes/proposal': (_: unknown, response: never) =>
-      streamLines(response, realTime, async (send) => void send({ kind: 'Done', result } as never)),
+      streamLines(response, realTime, async (send) => void send({ kind: 'Done', result })),
     ...routes,
   } as never)
   const warnings: string[] = []

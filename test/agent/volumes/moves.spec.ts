@@ -80,6 +80,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     volumeOf: async (wanted: string) => volumes.find((one) => one.claim === wanted)?.name,
     journal: async () => ({ text: world.journal, version: '' }),
     writeJournal: async (text: string) => Boolean((world.journal = text)),
+    recordWriter: vi.fn<VolumeObjects['recordWriter']>(),
     point: vi.fn<() => Promise<void>>(),
   })
   const taken = { catalog: catalogOf(a, 0).signed, snapshot: '' }
@@ -104,11 +105,11 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     targets: () => [bucket],
   } as never
   const credentials = { accessKeyId: '', secretAccessKey: '' }
-  const propose = async (action: VolumeIntent['action'], fromVolume?: string) =>
+  const propose = async (action: VolumeIntent['action'], choice: Partial<VolumeIntent> = {}) =>
     (await plan(
       parts,
       survey,
-      { id: '0'.repeat(32), intent: { action, claims: [claim], credentials, fromVolume } },
+      { id: '0'.repeat(32), intent: { action, claims: [claim], credentials, ...choice } },
       work,
     ))!
   const operations = new Operations(parts, { last: survey, take: async () => survey } as never)
@@ -149,28 +150,61 @@ it('moves a volume again that has come back during the drain, and reports the la
   ])
 })
 
-it.each(['banned', 'unknown'])(
-  'prefers what peers hold to the upload of a node that is %s',
-  async (state) => {
+it('records the node of a volume that has none, but not on the word of another', async () => {
+  const { survey, operations, objects } = newSite({ ...volumeOn(a), writers: {} })
+  survey.directories.push(directoryOn(b, 0), directoryOn(a, 0))
+  await operations.reconcile()
+  expect(objects.recordWriter.mock.calls).toMatchObject([[{ name }, a.id]])
+})
+
+it.each([0, 999])(
+  'prefers what peers hold to the upload of a banned node (generation %i)',
+  async (generation) => {
     const { world, survey, propose } = newSite(volumeOn(gone))
-    if (state === 'banned') world.banned.push(gone.id)
+    world.banned.push(gone.id)
+    world.offsite.push(catalogOf(gone, generation, 9))
+    await expect(propose('move')).rejects.toThrow(/may be forged.*; banned/)
     survey.copies.push(copyOn(a, catalogOf(gone, 0)))
-    world.offsite.push(catalogOf(state === 'banned' ? gone : newNode('gone'), 999, 9))
     expect((await propose('move')).changes).toMatchObject([
-      { backup: { takenAt: 1 }, signer: { id: gone.id, state } },
+      { backup: { takenAt: 1 }, signer: { state: 'banned' } },
     ])
   },
 )
 
+it.each(['an upload', "a worker's report"])('restores no forged backup from %s unasked', async (way) => {
+  const { world, survey, propose } = newSite(volumeOn(gone))
+  const thief = way === 'an upload' ? newNode('gone') : b
+  const forge = (catalog: Catalog) =>
+    thief === b ? survey.copies.push(copyOn(b, catalog)) : world.offsite.push(catalog)
+  const chosen = async (fromNode?: string) =>
+    (await propose('recover', { fromNode })).changes[0]?.backup?.takenAt
+  world.offsite.push(catalogOf(gone, 0))
+  forge(catalogOf(thief, 0, 8))
+  expect(await chosen()).toBe(1)
+  // A move after the backup of etcd looks the same.
+  forge(catalogOf(thief, 1, 9))
+  await expect(chosen()).rejects.toThrow(new RegExp(`${gone.id} .*genuine.* ${thief.id} .*not known`))
+  expect([await chosen(gone.id), await chosen(thief.id)]).toEqual([1, 9])
+})
+
+it('finds a volume that its node has handed over since the backup of etcd', async () => {
+  const { survey, propose } = newSite(volumeOn(a))
+  survey.directories.push(directoryOn(a, 0, 'aside'), directoryOn(b, 2))
+  expect((await propose('recover')).to.name).toBe('b')
+  survey.directories.push(directoryOn(server, 1))
+  await expect(propose('recover')).rejects.toThrow('no other node confirms')
+})
+
 it("restores a claim's own volume, although another has a later backup", async () => {
   const { world, propose } = newSite(volumeOn(a))
-  world.offsite.push(catalogOf(gone, 0), catalogOf(a, 0, 9, second))
+  world.offsite.push(catalogOf(a, 0), catalogOf(a, 0, 9, second))
   expect((await propose('restore')).changes[0]?.backup?.volume).toBe(name)
 })
 
 it("has the operator choose another site's volume, or one of several", async () => {
   const { world, propose } = newSite()
-  const chosen = async (volume?: string) => (await propose('restore', volume)).changes[0]?.backup?.volume
+  const chosen = async (volume?: string) =>
+    (await propose('restore', { fromVolume: volume, fromNode: gone.id })).changes[0]?.backup?.volume
   world.offsite.push(catalogOf(gone, 0, 9, third, 'theirs'))
   await expect(chosen()).rejects.toThrow(`another site: ${third}`)
   world.offsite.push(catalogOf(gone, 0))
@@ -186,6 +220,8 @@ it("takes outdated data from its pods, but not on one worker's word", async () =
   survey.directories.push(directoryOn(a, 0), directoryOn(b, 1))
   await operations.reconcile()
   expect(world.log).toEqual([])
+  await expect(propose('recover')).rejects.toThrow('no other node confirms')
+  expect((await propose('move', { fromNode: b.id })).to.name).toBe('b')
   survey.copies.push(copyOn(server, catalogOf(b, 1)))
   await operations.reconcile()
   expect(world.log).toEqual(['delete pod', 'set-aside', 'delete pod'])
@@ -193,7 +229,7 @@ it("takes outdated data from its pods, but not on one worker's word", async () =
 })
 
 it('offers the source of a move whose target has died, under a new generation', async () => {
-  const volume = { ...volumeOn(gone, 1), annotations: { 'muster/backup': 'false' } }
+  const volume = { ...volumeOn(gone, 1), writers: { 0: a.id }, annotations: { 'muster/backup': 'false' } }
   const { survey, propose } = newSite(volume)
   survey.directories.push(directoryOn(a, 0, 'held'))
   expect(await propose('move')).toMatchObject({
@@ -248,9 +284,9 @@ it.each([
 
 it.each([new Error('denied'), new MusterError('ERR_NOT_READY', { detail: 'a webhook is down' })])(
   'stops waiting for a move that Kubernetes keeps refusing: %s',
-  async (error) => {
+  async (refusal) => {
     const { objects, time, leave, operations, operation } = newSite(volumeOn(a))
-    objects.point.mockRejectedValue(error)
+    objects.point.mockRejectedValue(refusal)
     const { outcome } = await leave()
     for (let minute = 0; minute < 22; minute++)
       await Promise.allSettled([operations.reconcile(), time.pass(60_000)])

@@ -106,6 +106,7 @@ async function newMachine(volume = volumeOn(self, 1)) {
     directories,
     copies,
     heldCopy,
+    ban: (id: string) => Object.assign(all.peers, { banned: [id] }),
     steps: localSteps(all as never, taker, copies),
     current: () => taker.current(name),
     backups: () =>
@@ -158,6 +159,13 @@ it("backs up beside the previous node's repository, and drops that only for lack
     await upkeep(copyOn(holder, catalog))
   }
   expect(existsSync(path)).toBe(false)
+})
+
+it('changes the password once after any ban', async () => {
+  const { take, ban, store } = await withCheckDue()
+  ban('thief')
+  for (const _ of [1, 2]) await take()
+  expect(store.all.map(({ catalog }) => catalog?.snapshots.length)).toEqual([1, 2])
 })
 
 it('retries a check that could not run, and lists the backups of one that found damage', async () => {
@@ -240,7 +248,8 @@ it('ends a check for a move, and repeats it later', async () => {
   let moved: Promise<unknown> | undefined
   tools.check.mockImplementationOnce(async (_, signal) => {
     moved = steps.draft({ path: pathOf(1) }, work, self.id)
-    return void signal.throwIfAborted()
+    signal.throwIfAborted()
+    return undefined
   })
   await upkeep()
   await moved

@@ -55,7 +55,15 @@ export function pathOf(generation: number, volume: string = name): string {
 }
 
 export function volumeOn(node: Peer, generation = 0): LocalVolume {
-  return { name, claim, node: node.name, path: pathOf(generation), createdAt: 0, shape }
+  return {
+    name,
+    claim,
+    node: node.name,
+    path: pathOf(generation),
+    createdAt: 0,
+    shape,
+    writers: { [generation]: node.id },
+  }
 }
 
 export function directoryOn(peer: Peer, generation: number, stage: Stage = 'live'): FoundDirectory {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import {
   chmodSync,
+  existsSync,
   globSync,
   mkdirSync,
   mkdtempDisposableSync,
@@ -17,7 +18,7 @@ import type { VolumeList } from '../../../src/api/site-resources.ts'
 import type { VolumeBackup, VolumeBackupList } from '../../../src/api/volume-resources.ts'
 import { MusterClient } from '../../../src/client/client.ts'
 import { parseOperatorKey, unwrapFileKey } from '../../../src/components/backup-reading.ts'
-import { storeDirectory } from '../../../src/core/model/volumes.ts'
+import { defaultStorage, storeDirectory } from '../../../src/core/model/volumes.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
 import { isAlive } from '../../../src/lab/processes.ts'
@@ -29,7 +30,7 @@ import { eventually, listOf } from '../support/kubernetes.ts'
 // A database in a pod, which commits numbered rows without a break, and logs each outside its volume with its time. At
 // each start, it runs its own check and logs how many rows it has. The pod borrows this machine's programs.
 
-const claim = 'default/till'
+export const claim = 'default/till'
 const postgres = `PATH=${globSync('/usr/lib/postgresql/*/bin')[0]}:$PATH; export PGHOST=$(mktemp -d) PGDATA=$PWD/pg PGDATABASE=postgres`
 
 /** Shell: `open` starts it in the current directory and defines `sql`, and `check` prints nothing but `ok`. */
@@ -74,11 +75,18 @@ export function hostsOn(lab: Lab): readonly string[] {
   return lab.hosts.filter(({ init }) => isAlive(init)).map(({ name }) => name)
 }
 
-async function succeed(
+/** Only these have a kubeconfig. */
+function serversOn(lab: Lab): readonly string[] {
+  return hostsOn(lab).filter((host) =>
+    existsSync(join(hostOf(lab.state, host).root, 'var/lib/rancher/k3s/server/db')),
+  )
+}
+
+export async function succeed(
   lab: Lab,
   command: readonly string[],
   input = '',
-  host = hostsOn(lab)[0]!,
+  host: string = serversOn(lab)[0] ?? hostsOn(lab)[0]!,
 ): Promise<string> {
   const { code, stdout, stderr } = await lab.exec(host, command, input, { timeoutMs: 600_000 * timeFactor })
   assert.equal(code, 0, `${command.join(' ')} on ${host}: ${stdout}${stderr}`)
@@ -96,7 +104,7 @@ function clientOf(lab: Lab): MusterClient {
   })
 }
 
-function logOf(lab: Lab): string {
+export function logOf(lab: Lab): string {
   return join(lab.state.directory, 'till/rows')
 }
 
@@ -201,7 +209,7 @@ export async function startDatabase(lab: Lab): Promise<void> {
     ],
   }
   const annotations = {
-    'muster/backup-pre': 'touch /data/hooked',
+    'muster/backup-pre': 'touch /data/hooked; while [ -e /log/gate ]; do sleep 1; done',
     'muster/backup-post': 'rm /data/hooked',
     'muster/backup-pause': '60s',
   }
@@ -325,6 +333,21 @@ export async function readWithPlainRestic(lab: Lab): Promise<void> {
     holder,
   )
   await checkFiles(lab, join(work.path, 'files', backup.directory), backup)
+}
+
+/** Neither touches the running database. */
+export async function restoreElsewhere(lab: Lab): Promise<void> {
+  const [backup, starts] = [await backUp(lab), runsOf(lab).length]
+  using work = mkdtempDisposableSync(join(tmpdir(), 'muster-till-'))
+  chmodSync(work.path, 0o755)
+  await signed(lab, 'volume', 'restore', claim, '--to-dir', join(work.path, 'laptop'))
+  await signed(lab, 'volume', 'restore', claim, '--to-claim', 'copy')
+  await succeed(lab, ['kubectl', 'wait', 'pvc/copy', '--for=jsonpath={.status.phase}=Bound', '--timeout=5m'])
+  const copies = lab.hosts.flatMap(({ root }) => globSync(`${root}${defaultStorage}/*_default_copy_*`))
+  await promisify(execFile)('cp', ['-a', ...copies, join(work.path, 'claim')])
+  for (const name of ['laptop', 'claim']) await checkFiles(lab, join(work.path, name), backup)
+  await succeed(lab, ['kubectl', 'delete', 'pvc/copy'])
+  assert.equal(runsOf(lab).length, starts)
 }
 
 export async function moveDatabase(lab: Lab): Promise<void> {

@@ -46,9 +46,13 @@ export class VolumeInventory {
   items(view: NodeView): readonly VolumeItem[] {
     const { missing, orphaned } = this.#disk
     return [
-      ...(this.#known ?? []).map(({ shape: _shape, annotations: _annotations, ...volume }): VolumeItem => ({
-        ...volume,
-        state: missing.some(({ name }) => name === volume.name) ? 'missing' : stateOfNode(volume.node, view),
+      ...(this.#known ?? []).map(({ name, claim, node, path, createdAt }): VolumeItem => ({
+        name,
+        claim,
+        node,
+        path,
+        createdAt,
+        state: missing.some((one) => one.name === name) ? 'missing' : stateOfNode(node, view),
       })),
       ...orphaned.map((volume): VolumeItem => ({ ...volume, state: 'orphaned' })),
     ]

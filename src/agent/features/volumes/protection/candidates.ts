@@ -1,11 +1,13 @@
 import type { VolumeBackup, VolumeChange, VolumeIntent } from '../../../../api/volume-resources.ts'
-import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import { lastBackup } from '../../../../core/backups/volume-choice.ts'
+import type { LocalVolume } from '../../../../core/model/volumes.ts'
 import { bytesText } from '../../../../core/status/phrases.ts'
+import { failure } from '../work.ts'
 import type { Catalog } from './catalog.ts'
 import { findOffsite } from './offsite.ts'
 import type { Parts } from './parts.ts'
-import { backupsOf, type Copy, lastGeneration, type Survey } from './survey.ts'
-import { failure } from '../work.ts'
+import { type Provenance, provenanceOf } from './provenance.ts'
+import { backupsOf, type Copy, type Survey } from './survey.ts'
 
 /** So many fit into an error. */
 const namedMax = 8
@@ -18,12 +20,19 @@ interface Candidates {
   readonly fault: string
 }
 
-/** The backups that a claim may get. Throws if the operator has to choose their volume. @param own its current one */
+interface Signed {
+  readonly backup: VolumeBackup
+  /** The id of its signer. */
+  readonly node: string
+  readonly provenance: Provenance
+}
+
+/** The backups that a claim may get. Throws if the operator has to choose their volume or node. @param own its current one */
 export async function candidatesOf(
   parts: Parts,
   survey: Survey,
   { claim, own }: { readonly claim: string; readonly own: LocalVolume | undefined },
-  { action, at = Infinity, credentials, fromVolume }: VolumeIntent,
+  { action, at = Infinity, credentials, fromVolume, fromNode }: VolumeIntent,
   signal: AbortSignal,
 ): Promise<Candidates> {
   const { peers } = parts
@@ -32,9 +41,19 @@ export async function candidatesOf(
     backupsOf([...survey.copies, ...offsite]).filter(
       (one) => one.claim === claim && one.takenAt <= at && one.volume === (volume ?? one.volume),
     )
+  const signedOf = (offsite: readonly Copy[], name: string): readonly Signed[] => {
+    const owners = new Map([...survey.copies, ...offsite].map(({ catalog }) => [catalog.id, catalog.owner]))
+    const evidence = { peers, survey, volume: own?.name === name ? own : undefined }
+    return inTime(offsite, name).flatMap((backup) => {
+      const node = owners.get(backup.repository)!
+      if (fromNode !== undefined) return node === fromNode ? { backup, node, provenance: 'proven' } : []
+      return { backup, node, provenance: provenanceOf({ ...backup, node }, evidence) }
+    })
+  }
   // A site that is offline must not wait for its bucket.
-  const near = inTime([], named ?? own?.name ?? '')
-  if (!credentials && near.length > 0) return { backups: near, offsite: [], fault: '' }
+  const near = signedOf([], named ?? own?.name ?? '')
+  if (!credentials && near.some(({ provenance }) => provenance === 'proven'))
+    return { backups: provenOf(near, peers.banned), offsite: [], fault: '' }
   const { copies, fault } = await findOffsite(parts, claim, credentials, signal)
   const isOfSite = (name: string): boolean =>
     inTime(
@@ -42,23 +61,31 @@ export async function candidatesOf(
       name,
     ).length > 0
   const volume = named ?? chooseVolume(inTime(copies), own?.name, isOfSite)
-  // Anyone who may upload can sign a catalog. That of a banned or unknown node is the last resort.
-  const isKnown = ({ catalog: { owner } }: Copy): boolean =>
-    !peers.banned.includes(owner) &&
-    (peers.find(owner)?.id === owner || survey.copies.some(({ catalog }) => catalog.owner === owner))
-  const generation = Math.max(
-    lastGeneration(survey, volume),
-    own?.name === volume ? directoryOf(own.path).generation : 0,
+  return { backups: provenOf(signedOf(copies, volume), peers.banned), offsite: copies, fault }
+}
+
+/** Throws unless the last backup that may be genuine is proven: an earlier one would silently lack its writes. */
+function provenOf(all: readonly Signed[], banned: readonly string[]): readonly VolumeBackup[] {
+  const having = (wanted: Provenance): readonly VolumeBackup[] =>
+    all.flatMap(({ backup, provenance }) => (provenance === wanted ? backup : []))
+  const proven = having('proven')
+  const last = lastBackup([...proven, ...having('unproven')])
+  if (all.length === 0 || (last && proven.includes(last))) return proven
+  const ordered = all.toSorted(
+    (a, b) => Number(b.provenance === 'proven') - Number(a.provenance === 'proven'),
   )
-  const known = copies.filter(isKnown)
-  const isEnough = inTime(known, volume).some(
-    ({ directory }) => directoryOf(directory).generation >= generation,
+  const names = [...Map.groupBy(ordered, ({ node }) => node)].slice(0, namedMax).map(([node, [first]]) => {
+    const doubt = banned.includes(node) ? 'banned' : 'not known to have had the volume'
+    return `${node} (${summaryOf(first!.backup)}; ${first!.provenance === 'proven' ? 'genuine' : doubt})`
+  })
+  throw failure(
+    `the last backup of ${all[0]!.backup.claim} may be forged. Its backups are signed by ${names.join(', ')}`,
+    'Choose a node that was yours with --from-node ID.',
   )
-  const isPlausible = ({ catalog: { owner, snapshots } }: Copy): boolean =>
-    !peers.banned.includes(owner) ||
-    snapshots.every(({ directory }) => directoryOf(directory).generation <= generation)
-  const offsite = isEnough ? known : copies.filter(isPlausible)
-  return { backups: inTime(offsite, volume), offsite, fault }
+}
+
+function summaryOf({ bytes, node, takenAt }: VolumeBackup): string {
+  return `${bytesText(bytes)} on ${node} at ${new Date(takenAt * 1_000).toISOString()}`
 }
 
 /** The newest may be another site's, or the empty one of the cluster that new machines form before a restore. */
@@ -73,10 +100,7 @@ function chooseVolume(
   if (ours.length === 1) return ours[0]!.volume
   const names = (ours.length > 0 ? ours : newest)
     .slice(0, namedMax)
-    .map(
-      ({ volume, node, bytes, takenAt }) =>
-        `${volume} (${bytesText(bytes)} on ${node} at ${new Date(takenAt * 1_000).toISOString()})`,
-    )
+    .map((one) => `${one.volume} (${summaryOf(one)})`)
   throw failure(
     `the backups of ${newest[0]!.claim} are of ${ours.length > 0 ? 'several volumes' : 'another site'}: ${names.join(', ')}`,
     'Choose one with --from-volume NAME.',

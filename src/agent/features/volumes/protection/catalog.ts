@@ -4,6 +4,7 @@ import type { NodeId } from '../../../../core/model/ids.ts'
 import { parseJson } from '../../../../core/model/json.ts'
 import { directoryOf, directoryPattern, type VolumeShape } from '../../../../core/model/volumes.ts'
 import { sha256 } from '../../../../system/sha256.ts'
+import { failure } from '../work.ts'
 
 export interface Snapshot {
   readonly id: string
@@ -103,6 +104,12 @@ export function readCatalog(signed: string, crypto: Crypto): Catalog | undefined
     found.snapshots.every(({ directory }) => directoryOf(directory).volume === found.volume) &&
     crypto.verify(found.owner, label, { text }, Buffer.from(signature, 'hex'))
   return isValid ? { ...found, id: repositoryId(found), signed } : undefined
+}
+
+export function requireCatalog(signed: string, crypto: Crypto): Catalog {
+  const catalog = readCatalog(signed, crypto)
+  if (catalog === undefined) throw failure('the catalog of the backup is damaged')
+  return catalog
 }
 
 export function backupsIn({ snapshots }: Pick<Catalog, 'snapshots'>): readonly Snapshot[] {

@@ -4,13 +4,13 @@ import { directoryOf, type LocalVolume, type S3Credentials } from '../../../../c
 import { indexFile, ServedFiles } from '../../../../system/served-files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { ChunkFetcher } from '../../../chunk-fetcher.ts'
+import { failure, type Fault, faultOf, Locks, type Work } from '../work.ts'
 import { backupsIn, type Catalog } from './catalog.ts'
 import { findOffsite, upload } from './offsite.ts'
 import type { Parts } from './parts.ts'
 import type { Peer } from './peers.ts'
-import { type FileSource, lacksFile, type Repository } from './repository.ts'
+import { type FileSource, isLostFile, type Repository } from './repository.ts'
 import type { Survey } from './survey.ts'
-import { failure, type Fault, faultOf, Locks, type Work } from '../work.ts'
 
 const holdersWanted = 2
 /** An overloaded node may miss a request. */
@@ -112,8 +112,7 @@ export class Copies {
       })
       .catch(async (error: unknown) => {
         // No backup may build on it.
-        if (catalog.owner === self && faultOf(error).detail.includes(lacksFile))
-          await repository.note({ isSuspect: true })
+        if (catalog.owner === self && isLostFile(faultOf(error))) await repository.note({ isSuspect: true })
         throw error
       })
     return repository

@@ -1,6 +1,6 @@
 import { type LocalVolume, nowhere } from '../../../../core/model/volumes.ts'
-import type { Parts } from './parts.ts'
 import { type Evacuator, faultOf, type Work } from '../work.ts'
+import type { Parts } from './parts.ts'
 
 /** Two nodes that cannot be cordoned must not pass a volume to and fro forever. */
 const movesMax = 3

@@ -11,9 +11,9 @@ import {
 } from '../../../../core/model/volumes.ts'
 import { bytesText } from '../../../../core/status/phrases.ts'
 import { exists, namesIn, readIfThere, syncPath, writeDurably } from '../../../../system/files.ts'
+import { failure, spaceAt } from '../work.ts'
 import type { Snapshot } from './catalog.ts'
 import { urgentFree } from './store.ts'
-import { failure, spaceAt } from '../work.ts'
 
 /**
  * Where a volume's directory is. A pod can mount only a `live` one, and each arrow is one rename.

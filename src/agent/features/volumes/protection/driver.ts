@@ -1,11 +1,11 @@
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { nowhere } from '../../../../core/model/volumes.ts'
 import { hasCode } from '../../../../errors/index.ts'
-import { readCatalog } from './catalog.ts'
+import { failure, type Fault, faultOf, watched, type Work } from '../work.ts'
+import { requireCatalog } from './catalog.ts'
 import { describe, type Item, type Journal, type Operation } from './journal.ts'
 import type { Kind, Messages, Taken } from './messages.ts'
 import type { Parts } from './parts.ts'
-import { failure, type Fault, faultOf, watched, type Work } from '../work.ts'
 
 const beatMs = 3_000
 const takeOverMs = 30_000
@@ -193,7 +193,7 @@ export class Driver {
       if (!fault) await this.#ask(to.id, 'settle', { path, earlier, step: 'place' }, work).catch(note)
     for (const { template, path, from } of items) {
       work.signal.throwIfAborted()
-      await objects.point(template, { node: to.name, path }, false)
+      await objects.point(template, { node: to.name, path, writer: to.id }, false)
       if (!from) await objects.createClaim(template).catch(note)
     }
     // The scheduler may have placed one by an outdated copy of the volume.
@@ -227,8 +227,7 @@ export class Driver {
     isFinal: boolean,
     work: Work,
   ): Promise<void> {
-    const catalog = readCatalog(taken.catalog, this.#parts.crypto)
-    if (catalog === undefined) throw failure('the catalog of the backup is damaged')
+    const catalog = requireCatalog(taken.catalog, this.#parts.crypto)
     const password =
       passwords[catalog.id] ??
       (await this.#ask(catalog.owner, 'share', { id: catalog.id, reader: to.id }, work))

@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { policyOf } from '../../../../core/backups/volume-policy.ts'
 import type { LocalVolume, VolumeUser } from '../../../../core/model/volumes.ts'
 import { JsonCache } from '../../../../system/json-cache.ts'
-import type { Parts } from './parts.ts'
 import { failure, faultOf, Locks } from '../work.ts'
+import type { Parts } from './parts.ts'
 
 interface Hook {
   readonly claim: string

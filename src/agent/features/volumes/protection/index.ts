@@ -8,10 +8,12 @@ import { usage } from '../../../../errors/index.ts'
 import { sha256InPool } from '../../../../system/sha256.ts'
 import { type Controller, Wakeup } from '../../../runtime/controller.ts'
 import type { Context } from '../../../runtime/feature.ts'
+import { failure, faultOf, Locks, spaceAt, type Work } from '../work.ts'
+import { requireCatalog } from './catalog.ts'
 import { Copies } from './copies.ts'
 import { Departure } from './departure.ts'
 import { Directories } from './directories.ts'
-import { catalogIn, localSteps } from './local-steps.ts'
+import { localSteps } from './local-steps.ts'
 import { type Messages, type Report, schemas, selectionSchema } from './messages.ts'
 import { Operations } from './operations.ts'
 import type { Inventory, Parts } from './parts.ts'
@@ -24,7 +26,6 @@ import { RepositoryStore } from './store.ts'
 import { backupOf, backupsOf, Surveyor } from './survey.ts'
 import { Taker } from './taker.ts'
 import { keepUp } from './upkeep.ts'
-import { failure, faultOf, Locks, spaceAt, type Work } from '../work.ts'
 
 /** Below this percentage of free space, the kubelet deletes images. */
 const fillingBelow = 15
@@ -86,7 +87,7 @@ export class Protection {
       catalog: async ({ id }) => store.find(id)?.catalog?.signed ?? '',
       offer: ({ id, name }) => copies.offer(id, name),
       hold: async (body, work, from) => {
-        const catalog = catalogIn(body.catalog, parts)
+        const catalog = requireCatalog(body.catalog, parts.crypto)
         if (catalog.owner !== from) throw failure('only its owner may change a repository')
         return copies.hold(catalog, work).then(none)
       },
@@ -173,7 +174,7 @@ export class Protection {
     const taken = (await Promise.all(asked)).flat()
     const found = await this.backups()
     return taken.map(({ catalog: signed, snapshot }) => {
-      const catalog = catalogIn(signed, this.#parts)
+      const catalog = requireCatalog(signed, this.#parts.crypto)
       return found.find((one) => one.snapshot === snapshot) ?? backupOf(catalog, catalog.snapshots.at(-1)!)
     })
   }

@@ -2,8 +2,8 @@ import type { VolumeIntent } from '../../../../api/volume-resources.ts'
 import type { PersistentVolume, VolumePorts } from '../../../../components/volumes.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { parseJson } from '../../../../core/model/json.ts'
-import type { Taken } from './messages.ts'
 import type { Fault } from '../work.ts'
+import type { Taken } from './messages.ts'
 
 /** What happens to one volume. */
 export interface Item {

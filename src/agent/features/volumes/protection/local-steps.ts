@@ -1,25 +1,19 @@
 import { dirname } from 'node:path'
 import { directoryOf, type LocalVolume, type S3Credentials } from '../../../../core/model/volumes.ts'
-import { type Catalog, readCatalog } from './catalog.ts'
+import { failure, faultOf, spaceAt, watched, type Work } from '../work.ts'
+import { requireCatalog } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import { pathAt } from './directories.ts'
 import type { Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
 import type { Responders } from './peers.ts'
-import { lacksFile } from './repository.ts'
+import { isLostFile } from './repository.ts'
 import { urgentFree } from './store.ts'
 import type { Taker } from './taker.ts'
-import { failure, faultOf, spaceAt, watched, type Work } from '../work.ts'
 
 type Step = 'draft' | 'release' | 'share' | 'stage' | 'settle'
 
 const roomCheckMs = 1_000
-
-export function catalogIn(signed: string, { crypto }: Pick<Parts, 'crypto'>): Catalog {
-  const catalog = readCatalog(signed, crypto)
-  if (catalog === undefined) throw failure('the catalog of the backup is damaged')
-  return catalog
-}
 
 /** What a node does to its own disk for a move or a restore. Only a server may ask: it can reach any volume through a pod. */
 export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Responders, Step> {
@@ -72,9 +66,9 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
       },
     ),
     stage: step<'stage'>(
-      ({ path, catalog }) => [nameOf(path), catalogIn(catalog, parts).volume],
+      ({ path, catalog }) => [nameOf(path), requireCatalog(catalog, parts.crypto).volume],
       async ({ path, isFinal, ...body }, work) => {
-        const catalog = catalogIn(body.catalog, parts)
+        const catalog = requireCatalog(body.catalog, parts.crypto)
         const snapshot = catalog.snapshots.find(({ id }) => id === body.snapshot)
         if (snapshot === undefined) throw failure('the catalog does not name the backup')
         const { volume, generation } = directoryOf(path)
@@ -115,7 +109,7 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
         await attempt(false)
           .catch(() => attempt(true))
           .catch(async (error: unknown) => {
-            if (!faultOf(error).detail.includes(lacksFile)) throw error
+            if (!isLostFile(faultOf(error))) throw error
             await attempt(true, true).catch(() => Promise.reject(error))
           })
         return null

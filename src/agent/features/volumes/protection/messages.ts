@@ -8,9 +8,9 @@ import type {
 } from '../../../../api/volume-resources.ts'
 import { repositoryFile } from '../../../../core/backups/volume-choice.ts'
 import { directoryOf } from '../../../../core/model/volumes.ts'
+import type { Fault } from '../work.ts'
 import { type Stage, stages } from './directories.ts'
 import { repositoriesMax } from './store.ts'
-import type { Fault } from '../work.ts'
 
 /** What a node tells about its disk. */
 export interface Report {
@@ -86,6 +86,7 @@ const intent = z.object({
   to: text.optional(),
   at: z.int().optional(),
   fromVolume: text.optional(),
+  fromNode: text.optional(),
   newClaim: claim.optional(),
   credentials: z.object({ accessKeyId: text, secretAccessKey: text }).optional(),
 })

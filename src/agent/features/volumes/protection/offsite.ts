@@ -3,11 +3,11 @@ import { join } from 'node:path'
 import type { OffsiteTarget, S3Credentials } from '../../../../core/model/volumes.ts'
 import { readBody } from '../../../../system/http.ts'
 import { JsonCache } from '../../../../system/json-cache.ts'
+import { faultOf } from '../work.ts'
 import { type Catalog, catalogBytesMax, readCatalog } from './catalog.ts'
 import type { Parts } from './parts.ts'
-import { type FileSource, lacksFile, type Repository } from './repository.ts'
+import { type FileSource, lostFile, type Repository } from './repository.ts'
 import type { Copy } from './survey.ts'
-import { failure, faultOf } from '../work.ts'
 
 // Off-site, a repository is at volumes/NAMESPACE_CLAIM/ID. A bucket gets a complete copy each month, at MONTH-ID, so that
 // its lifecycle rule never deletes an old file that a new backup needs.
@@ -38,7 +38,7 @@ export async function upload(
     for (const name of wanted) {
       if (sent.has(name) && (await target.has?.(`${folder}/${name}`)) !== false) continue
       if (name !== 'password.age' && !(await repository.isIntact(name, catalog)))
-        throw failure(`${lacksFile} ${name.slice(0, 20)}`)
+        throw lostFile(name, catalog, 'its checksum is wrong')
       await target.put(`${folder}/${name}`, join(repository.path, name), signal)
       sent.add(name)
     }

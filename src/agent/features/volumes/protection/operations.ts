@@ -12,6 +12,7 @@ import { parseJson } from '../../../../core/model/json.ts'
 import { hasCode } from '../../../../errors/index.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { type Controller, type NextPass, Wakeup } from '../../../runtime/controller.ts'
+import { failure, faultOf, type Work } from '../work.ts'
 import { pathAt } from './directories.ts'
 import { Driver, stuckMs } from './driver.ts'
 import { describe, Journal, type Operation } from './journal.ts'
@@ -20,7 +21,6 @@ import type { Parts } from './parts.ts'
 import { type Plan, plan, type PlanRequest } from './planner.ts'
 import { settlingOf } from './settle.ts'
 import type { FoundDirectory, Surveyor } from './survey.ts'
-import { failure, faultOf, type Work } from '../work.ts'
 
 /** Longer than Kubernetes needs to notice a dead node. */
 const readyMs = 180_000
@@ -51,7 +51,9 @@ export class Operations implements Controller {
     const { own } = this.#parts.peers
     if (!own?.isServer || own.isWitness) return undefined
     try {
-      return (await this.#driver.drive()) ? { afterMs: retryMs } : await this.#settle()
+      if (await this.#driver.drive()) return { afterMs: retryMs }
+      await this.#recordWriters()
+      return await this.#settle()
     } catch (error) {
       if (hasCode(error, 'ERR_NOT_READY')) return { afterMs: retryMs }
       throw error
@@ -197,6 +199,15 @@ export class Operations implements Controller {
     )
     if (found === undefined) throw failure(`${node} does not report ${path} as set aside`)
     await this.#parts.peers.ask(found.peer.id, 'settle', { path: found.path, step: 'discard' }, work)
+  }
+
+  async #recordWriters(): Promise<void> {
+    const { inventory, objects } = this.#parts
+    for (const { path, peer, stage, generation } of this.#surveyor.last?.directories ?? []) {
+      const volume = inventory.known?.find((one) => one.path === path && one.node === peer.name)
+      if (volume?.shape && stage === 'live' && !volume.writers?.[generation])
+        await objects.recordWriter(volume, peer.id)
+    }
   }
 
   async #settle(): Promise<void> {

@@ -2,11 +2,11 @@ import type { VolumePorts } from '../../../../components/volumes.ts'
 import type { VolumeSettings } from '../../../../config/backup.ts'
 import type { LocalVolume } from '../../../../core/model/volumes.ts'
 import type { Uses } from '../../../runtime/feature.ts'
+import type { Locks } from '../work.ts'
 import type { Directories } from './directories.ts'
 import type { Peers } from './peers.ts'
 import type { Precedence } from './precedence.ts'
 import type { RepositoryStore } from './store.ts'
-import type { Locks } from '../work.ts'
 
 export interface Inventory {
   /** The last list that the Kubernetes API gave. */

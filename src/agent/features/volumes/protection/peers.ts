@@ -7,8 +7,8 @@ import { parseJson } from '../../../../core/model/json.ts'
 import { isWitness, membersById } from '../../../../core/model/member.ts'
 import { timeout, within } from '../../../../system/time.ts'
 import type { Uses } from '../../../runtime/feature.ts'
-import { faultSchema, type Kind, type Messages, schemas } from './messages.ts'
 import { failure, faultOf, type Work } from '../work.ts'
+import { faultSchema, type Kind, type Messages, schemas } from './messages.ts'
 
 /** A stream lasts ten seconds at most, so a caller repeats its request until the job has ended. */
 const pollMs = 2_000

@@ -3,9 +3,9 @@ import type { VolumeBackup } from '../../../../api/volume-resources.ts'
 import { lastBackup } from '../../../../core/backups/volume-choice.ts'
 import { policyOf } from '../../../../core/backups/volume-policy.ts'
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import type { Fault } from '../work.ts'
 import { pathAt } from './directories.ts'
 import { backupsOf, lastGeneration, type Survey } from './survey.ts'
-import type { Fault } from '../work.ts'
 
 /** How long a first backup or a copy may take before the volume counts as unprotected. */
 const graceSeconds = 900

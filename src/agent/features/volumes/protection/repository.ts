@@ -18,6 +18,7 @@ import {
   writeDurably,
 } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
+import { failure, type Fault, faultOf } from '../work.ts'
 import {
   type Catalog,
   type CatalogContent,
@@ -25,12 +26,13 @@ import {
   type RepositoryFile,
   signCatalog,
 } from './catalog.ts'
-import { failure, faultOf } from '../work.ts'
 
 /** What a node remembers about its copy. Times are seconds that it has run. */
 export interface Notes {
   /** The other nodes that know the password. Left out: this node adds no backups. */
   readonly readers?: readonly NodeId[] | undefined
+  /** The nodes that were banned before its password was made. */
+  readonly banned?: readonly NodeId[]
   /** A suspect copy is read completely before its next use. A damaged one could not be repaired, and protects nothing. */
   readonly isSuspect?: boolean
   readonly isDamaged?: boolean
@@ -169,7 +171,7 @@ export class Repository {
       await reserve(file[1])
         .then(() => this.#fetch(file, catalog, sources, signal))
         .catch((error: unknown) => {
-          const isLostPack = file[0].startsWith('data/') && faultOf(error).detail.includes(lacksFile)
+          const isLostPack = file[0].startsWith('data/') && isLostFile(faultOf(error))
           if (!isPartial || !isLostPack || ++lost > lostPacksMax) errors.push(error)
         })
     }
@@ -254,14 +256,23 @@ export class Repository {
         reason ??= faultOf(error).detail
       }
     }
-    throw failure(
-      `${lacksFile} ${name.slice(0, 20)} in the backups of ${catalog.claim} (${reason ?? 'there is no other copy'})`,
-      'Bring back the other nodes that hold them, and retry. Plain restic reads what is left.',
-    )
+    throw lostFile(name, catalog, reason ?? 'there is no other copy')
   }
 }
 
-export const lacksFile = 'found no intact copy of'
+const lostText = 'found no intact copy of'
+
+export function lostFile(name: string, { claim }: Catalog, reason: string): Error {
+  return failure(
+    `${lostText} ${name.slice(0, 20)} in the backups of ${claim} (${reason})`,
+    'Bring back the other nodes that hold them, and retry. Plain restic reads what is left.',
+  )
+}
+
+/** Also if another node has passed it on. */
+export function isLostFile({ detail }: Fault): boolean {
+  return detail.includes(lostText)
+}
 
 export function readFileList(content: Buffer): readonly RepositoryFile[] {
   return fileList.parse(JSON.parse(content.toString()))

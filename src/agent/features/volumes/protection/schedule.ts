@@ -3,14 +3,14 @@ import { policyOf, sharingPods } from '../../../../core/backups/volume-policy.ts
 import type { LocalVolume } from '../../../../core/model/volumes.ts'
 import { backoffMs } from '../../../../system/backoff.ts'
 import { exists } from '../../../../system/files.ts'
+import { failure, type Fault, faultOf, type Work } from '../work.ts'
 import { backupsIn } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import type { Taken } from './messages.ts'
 import type { Parts } from './parts.ts'
-import { lacksFile } from './repository.ts'
+import { isLostFile } from './repository.ts'
 import type { Survey, Surveyor } from './survey.ts'
 import type { Taker } from './taker.ts'
-import { failure, type Fault, faultOf, type Work } from '../work.ts'
 
 /** An application that has just got its volume is starting, and should not be paused. */
 const firstAfterMs = 60_000
@@ -165,7 +165,7 @@ export class Schedule {
     if (count === 0)
       logger.warn({ reason: 'VolumeBackupFailed' }, `cannot protect the volume ${claim}: ${fault.detail}`)
     // The repository is then verified and repaired before its next use.
-    if (fault.detail.includes(lacksFile) || fault.detail.startsWith('restic'))
+    if (isLostFile(fault) || fault.detail.startsWith('restic'))
       await locks
         .hold([name], signal, async () => taker.current(name)?.note({ isSuspect: true }))
         .catch(() => undefined)

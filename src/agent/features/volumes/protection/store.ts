@@ -7,8 +7,8 @@ import { exists, namesIn } from '../../../../system/files.ts'
 import { JsonCache } from '../../../../system/json-cache.ts'
 import { machineMarks } from '../../../../system/machine-marks.ts'
 import type { Uses } from '../../../runtime/feature.ts'
-import { Repository } from './repository.ts'
 import { failure, spaceAt } from '../work.ts'
+import { Repository } from './repository.ts'
 
 export const repositoriesMax = 2_000
 const clockSavedEverySeconds = 600

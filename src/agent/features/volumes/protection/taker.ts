@@ -7,13 +7,13 @@ import type { NodeId } from '../../../../core/model/ids.ts'
 import type { LocalVolume, OpenRepository, SnapshotJob, VolumeUser } from '../../../../core/model/volumes.ts'
 import { exists, syncPath } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
+import { failure, faultOf, watched, type Work } from '../work.ts'
 import { backupsIn, repositoryId, type Snapshot } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import { Hooks } from './hooks.ts'
 import type { Taken } from './messages.ts'
 import type { Parts } from './parts.ts'
-import { lacksFile, type Repository } from './repository.ts'
-import { failure, faultOf, watched, type Work } from '../work.ts'
+import { isLostFile, type Repository } from './repository.ts'
 
 const roomCheckMs = 1_000
 /** Each reads what has changed during the one before. */
@@ -47,7 +47,10 @@ export class Taker {
     this.#caughtUp = Promise.allSettled([this.#hooks.catchUp()])
   }
 
-  /** The repository that gets a volume's backups: one that exactly the current operator keys open, and only current nodes. */
+  /**
+   * The repository that gets a volume's backups: one that exactly the current operator keys open, and only current nodes.
+   * Any ban ends it, because an operator may have passed its password on while this node was down.
+   */
   current(volume: string): Repository | undefined {
     const { store, self, peers } = this.#parts
     return store.all.find(
@@ -55,6 +58,7 @@ export class Taker {
         catalog?.volume === volume &&
         catalog.owner === self &&
         catalog.operators.join() === peers.operators.join() &&
+        peers.banned.every((id) => notes.banned?.includes(id)) &&
         notes.readers?.every((id) => peers.find(id)),
     )
   }
@@ -164,7 +168,7 @@ export class Taker {
         await (damage === undefined
           ? this.#endPruning(repository)
           : this.abandon(repository, failure(damage)))
-      } else if (faultOf(error).detail.includes(lacksFile)) await this.abandon(repository, error)
+      } else if (isLostFile(faultOf(error))) await this.abandon(repository, error)
       else throw error
     }
     return this.current(volume)
@@ -183,7 +187,7 @@ export class Taker {
 
   async #create({ name: volume, claim, shape }: LocalVolume, { signal }: Work): Promise<Repository> {
     const { store, tools, peers, self, crypto } = this.#parts
-    const { operators } = peers
+    const { operators, banned } = peers
     for (const old of store.all)
       if (old.catalog?.volume === volume && old.notes.readers) await old.note({ readers: undefined })
     await store.replaceOthers(volume, undefined)
@@ -208,17 +212,17 @@ export class Taker {
       { ...origin, network: peers.network, node: peers.nameOf(self), shape: shape!, snapshots: [] },
       crypto,
     )
-    await repository.note({ readers: [], prunedAt: store.clock })
+    await repository.note({ readers: [], banned, prunedAt: store.clock })
     return repository
   }
 
   async #publish(repository: Repository, added?: Snapshot): Promise<string> {
-    const { store, crypto } = this.#parts
+    const { store, crypto, peers } = this.#parts
     const before = repository.catalog!
     const all = [...before.snapshots, ...(added ? [added] : [])]
     const kept = retained(backupsIn({ snapshots: all }), store.clock)
     const snapshots = all.filter((one) => kept.includes(one) || one === all.at(-1))
-    return (await repository.publish({ ...before, snapshots }, crypto)).signed
+    return (await repository.publish({ ...before, network: peers.network, snapshots }, crypto)).signed
   }
 
   /** Drafts read while the pods run. The last pass, while they are frozen, reads only the files that changed since. */

@@ -1,13 +1,13 @@
 import { join } from 'node:path'
 import { daySeconds, hourSeconds, monthSeconds, weekSeconds } from '../../../../core/backups/volume-policy.ts'
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import { failure, faultOf, type Work } from '../work.ts'
 import { backupsIn, type Catalog } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import type { Parts } from './parts.ts'
-import { lacksFile, type Repository } from './repository.ts'
+import { isLostFile, type Repository } from './repository.ts'
 import type { Survey } from './survey.ts'
 import type { Taker } from './taker.ts'
-import { failure, faultOf, type Work } from '../work.ts'
 
 type UpkeepParts = Parts & { readonly taker: Taker; readonly copies: Copies }
 
@@ -116,7 +116,7 @@ async function maintain(
   } catch (error) {
     work.signal.throwIfAborted()
     if (moving.aborted) return
-    if (!faultOf(error).detail.includes(lacksFile)) {
+    if (!isLostFile(faultOf(error))) {
       // A full disk or a killed restic says nothing about the repository.
       if (isCheckDue) await checkIn(daySeconds)
       throw error

@@ -1,0 +1,109 @@
+import type { VolumeBackup, VolumeIntent } from '../../../../api/volume-resources.ts'
+import type { ClaimingPod } from '../../../../components/volumes.ts'
+import { policyOf, sharingPods } from '../../../../core/backups/volume-policy.ts'
+import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import { notYet } from '../../../api/respond.ts'
+import { failure } from '../work.ts'
+import type { Parts } from './parts.ts'
+import { type Evidence, isHandedOver, provenanceOf } from './provenance.ts'
+import { backupsOf, type FoundDirectory, lastGeneration, type Survey } from './survey.ts'
+
+/** A claim that gets data. */
+export interface Subject {
+  readonly claim: string
+  /** The claim whose backups it gets. */
+  readonly origin: string
+  /** Undefined: the claim is to be created. */
+  readonly volume: LocalVolume | undefined
+  /** Its current data, if that is wanted and a reachable node has it. */
+  readonly data: FoundDirectory | undefined
+  /** `data` is not current, but the last that is left. */
+  readonly isEarlier: boolean
+}
+
+export function isInPlace({ volume, data }: Subject): boolean {
+  return data?.stage === 'live' && data.path === volume?.path && data.peer.name === volume.node
+}
+
+/** A pod runs where all of its volumes are, so they move together. */
+export async function subjectsOf(
+  { inventory, objects, peers }: Parts,
+  survey: Survey,
+  intent: VolumeIntent,
+  pods: readonly ClaimingPod[],
+): Promise<readonly Subject[]> {
+  const volumes = (await inventory.current()) ?? notYet('The Kubernetes API is not responding.')
+  const isRestore = intent.action === 'restore'
+  const isLocal = (claim: string): boolean => volumes.some((one) => one.claim === claim)
+  const nodeOf = (claim: string): string | undefined => volumes.find((one) => one.claim === claim)?.node
+  const staysPut = (claim: string): boolean =>
+    survey.nodes.some(({ name }) => name === nodeOf(claim) && name === (intent.to ?? name))
+  const isAlone =
+    isRestore &&
+    (intent.newClaim !== undefined || intent.claims.every((claim) => staysPut(claim) || !isLocal(claim)))
+  if (intent.newClaim !== undefined && (!isRestore || intent.claims.length > 1))
+    throw failure('a new claim takes the backup of one claim')
+  const subjects: Subject[] = []
+  for (const origin of sharingPods(
+    intent.claims,
+    isAlone ? [] : pods.map(({ claims }) => claims.filter(isLocal)),
+  ).toSorted()) {
+    const claim = intent.newClaim ?? origin
+    const name = await objects.volumeOf(claim)
+    const volume = volumes.find((one) => one.name === name)
+    if (name === undefined && intent.action === 'recover') continue
+    if (name === undefined && !isRestore) throw failure(`there is no claim ${claim}`)
+    if (name !== undefined && intent.newClaim)
+      throw failure(`the claim ${claim} exists`, 'Choose another name.')
+    if (name === '')
+      throw failure(
+        `the claim ${claim} has no volume yet, or is being deleted`,
+        'Once it is deleted, `muster volume restore` creates it again.',
+      )
+    if (name !== undefined && !volume?.shape)
+      throw failure(`${claim} is not a \`local\` volume of local-path`, 'Copy its data by hand.')
+    const isReplaced = isRestore && intent.claims.includes(origin)
+    const current = volume && !isReplaced ? currentData(survey, volume) : undefined
+    const earlier = volume && !current && intent.action === 'move' ? earlierData(survey, volume) : undefined
+    const subject = { claim, origin, volume, data: current ?? earlier, isEarlier: earlier !== undefined }
+    if (subject.data && !isInPlace(subject) && subject.data.peer.id !== intent.fromNode)
+      requireGenuine(subject.data, { peers, survey, volume })
+    subjects.push(subject)
+  }
+  return subjects
+}
+
+/** The pods would follow the directory to its node, and their Secrets with them. */
+function requireGenuine(found: FoundDirectory, evidence: Evidence): void {
+  const { peer, name: directory, claim } = found
+  if (provenanceOf({ node: peer.id, directory }, evidence) === 'proven' || isHandedOver(found, evidence))
+    return
+  throw failure(
+    `${peer.name} reports the last data of ${claim}, but no other node confirms that it had the volume`,
+    `If it had, pass --from-node ${peer.id}. Otherwise ban it.`,
+  )
+}
+
+/** After a restore of etcd, a PersistentVolume may name a directory that a move has replaced since. */
+function currentData(survey: Survey, { name, node, path }: LocalVolume): FoundDirectory | undefined {
+  const generation = Math.max(lastGeneration(survey, name), directoryOf(path).generation)
+  const usable = survey.directories.filter(
+    (one) => one.volume === name && (one.stage === 'live' || one.stage === 'held'),
+  )
+  const named = usable.find((one) => one.path === path && one.peer.name === node)
+  return named?.generation === generation ? named : usable.find((one) => one.generation === generation)
+}
+
+/** What the last move has left behind, for a volume without backups. Any other has a backup of that. */
+function earlierData(
+  { directories, copies }: Survey,
+  { name, annotations }: LocalVolume,
+): FoundDirectory | undefined {
+  const [last] = directories
+    .filter(({ volume, stage }) => volume === name && (stage === 'held' || stage === 'aside'))
+    .toSorted((a, b) => b.generation - a.generation)
+  if (last === undefined || policyOf(annotations).isOn) return undefined
+  const isLater = ({ volume, directory }: VolumeBackup): boolean =>
+    volume === name && directoryOf(directory).generation > last.generation
+  return backupsOf(copies).some(isLater) ? undefined : last
+}
