@@ -1,4 +1,4 @@
-import { globSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { storeDirectory } from '../../../src/core/model/volumes.ts'
 import { demand, minus } from '../beliefs.ts'
 import type { Owner } from '../owner.ts'
@@ -43,12 +43,16 @@ export async function keepingData(
   operation: (owner: Owner) => Promise<unknown>,
 ): Promise<void> {
   const shop = owner.site.shop!
-  const mayStrand = losesMachine.includes(name)
+  // A node leaves even if no disk has room for its volumes.
+  const mayStrand =
+    losesMachine.includes(name) || (/^(leave|reset)$/.test(name) && owner.step.full !== undefined)
   if (mayStrand) await acceptLoss(owner)
   await operation(owner)
-  const { node } = shop.volumes.find(({ claim }) => claim === 'shop/db') ?? {}
-  if (mayStrand && !owner.nodes.some((each) => each.name === node))
-    await owner.must(moving(owner), owner.pick(owner.nodes))
+  for (const { claim } of mayStrand ? shop.volumes : []) {
+    const { node, path } = shop.volumes.find((volume) => volume.claim === claim)!
+    if (!owner.nodes.some((each) => each.name === node && existsSync(each.path(path))))
+      await owner.must(`volume move ${claim} --yes ${owner.signed}`, owner.pick(owner.nodes))
+  }
   await shopRuns(owner)
   shop.accepted = undefined
 }

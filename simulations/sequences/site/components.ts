@@ -6,6 +6,7 @@ import { ConnectionGater } from '../../../src/adapters/libp2p/connection-gater.t
 import { nodeFileSystem } from '../../../src/adapters/store/file-system.ts'
 import { openState } from '../../../src/adapters/store/open-state.ts'
 import { appPaths } from '../../../src/apps/places.ts'
+import { createAppPorts } from '../../../src/components/apps.ts'
 import { createBackupFiles } from '../../../src/components/backups.ts'
 import { cancelLeave } from '../../../src/components/cancel-leave.ts'
 import type { Components, ComponentsInit } from '../../../src/components/index.ts'
@@ -113,8 +114,10 @@ export async function componentsOf(
     network,
     chunks: network,
     appExchange: network.apps,
-    appPorts: async () =>
-      appPortsOf(() => machine.appCluster, machine.pinnedImages, machine.path(appPaths.stick)),
+    appPorts: async () => ({
+      ...createAppPorts({ root, k3sPath: '', config }, {}),
+      ...appPortsOf(() => machine.appCluster, machine.pinnedImages, machine.path(appPaths.stick)),
+    }),
     volumeExchange: network.volumes,
     openVolumes:
       shop &&
