@@ -12,12 +12,15 @@ process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'
 const fileOf = (name: string): string => `test/lab/${name}.lab.ts`
 
 /** What needs the processors for itself: many agents, or real pods. */
-const alone = ['discovery', 'spare-links', 'application', 'pods', 'broken-pods', 'volumes'].map(fileOf)
+const alone = ['discovery', 'spare-links', 'application', 'app-faults', 'pods', 'broken-pods', 'volumes'].map(
+  fileOf,
+)
 
 /** With a real k3s only these run, one after another: each fills the machine. */
 const scenarios = [
   'main-job',
   'application',
+  'app-faults',
   'broken-pods',
   'life',
   'next-steps',

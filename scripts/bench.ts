@@ -1,7 +1,7 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
 //   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|registry|image|iso|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
-// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`) and `application`, which alone use `--k3s`; `image`,
+// Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`), `application`, `app-transfer` and `app-apply`, which alone use `--k3s`; `image`,
 // `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
 // `registry`, which needs docker-registry and skopeo.
@@ -114,7 +114,7 @@ if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, f
 if (isWanted('volumes'))
   for (const size of flags.gigabytes) figures.push(...(await measureVolumes(Number(size), flags.k3s)))
 if (isWanted('application')) figures.push(...(await measureApplication(runs, flags.k3s)))
-if (isWanted('app-transfer')) figures.push(...measureAppTransfer(bundle))
+if (isWanted('app-transfer')) figures.push(...(await measureAppTransfer(flags.k3s)))
 if (isWanted('app-apply')) figures.push(...(await measureAppApply(runs, flags.k3s)))
 if (isWanted('image')) figures.push(...measureImage(source, runs), ...(await measureRebuild()))
 if (isWanted('iso')) figures.push(...measureIso(runs, bundle))

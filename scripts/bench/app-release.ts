@@ -1,25 +1,29 @@
-import { execFileSync } from 'node:child_process'
 import { createCipheriv, createHash } from 'node:crypto'
-import { appendFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { releaseKey } from '../../simulations/sequences/site/apps.ts'
 import { chartOf } from '../../src/apps/chart.ts'
 import { parseObjects } from '../../src/apps/objects.ts'
 import { address4Of } from '../../src/lab/addresses.ts'
+import { agentPid } from '../../src/lab/hosts.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { labHome } from '../../src/lab/state.ts'
-import { scratchDirectory } from '../../src/system/disposable.ts'
 import { headOf, paddingOf, tarEnd } from '../../src/system/tar.ts'
-import { createFolder, folderOf, succeed, write } from '../../test/lab/application/hello.ts'
-import { createShopSite } from '../../test/lab/application/site.ts'
-import { playStep, steps } from '../../test/lab/application/steps.ts'
+import {
+  createFolder,
+  createHelloSite,
+  ctrImages,
+  folderOf,
+  succeed,
+  write,
+} from '../../test/lab/application/hello.ts'
+import { settled } from '../../test/lab/support/disasters.ts'
 import { configOf, ownArchitecture, tarOf, webServer } from '../../test/support/container-image.ts'
 import { reapAfterThisProcess } from '../../test/support/reaper.ts'
 import type { Figure } from './figures.ts'
 
-const node = fileURLToPath(new URL('app-node.ts', import.meta.url))
-const printPeak = 'data:text/javascript,process.on("exit",()=>console.log(process.resourceUsage().maxRSS))'
+const programs = ['app build', 'app apply', 'the agent'] as const
+const printPeak =
+  "process.on('exit', () => console.log(require('fs').readFileSync('/proc/self/status', 'utf8')))"
 
 /** An unpacked `docker save` of one layer that does not compress. Each seed stands for one megabyte. */
 function writeImage(directory: string, name: string, seeds: readonly number[]): void {
@@ -49,41 +53,65 @@ function seedsFrom(first: number, length: number): number[] {
   return Array.from({ length }, (_, at) => first + at)
 }
 
-/** What a small change sends, and the peak memory of building and of storing a release. */
-export function measureAppTransfer(program: string, largeMegabytes = 5_000): readonly Figure[] {
-  using scratch = scratchDirectory('/var/tmp/muster-bench-')
-  const cwd = scratch.path
-  const run = (...words: readonly string[]): number[] =>
-    execFileSync(process.execPath, ['--import', printPeak, ...words], { cwd, encoding: 'utf8' })
-      .trim()
-      .split('\n')
-      .map(Number)
-  writeFileSync(join(cwd, 'key'), releaseKey().export({ type: 'pkcs8', format: 'pem' }))
-  writeFileSync(
-    join(cwd, 'app.yaml'),
-    '{ name: shop, version: 1.0.0, images: [{ name: shop, archive: image }] }',
-  )
-  const deliver = (seeds: readonly number[]): Record<'sent' | 'building' | 'storing', number> => {
-    writeImage(join(cwd, 'image'), 'shop', seeds)
-    const [, building = NaN] = run(
-      program,
-      'app',
-      'build',
-      '--signing-key',
-      'key',
-      '--arch',
-      ownArchitecture,
-      '--out',
-      'shop.app',
+async function onSite<T>(
+  nodes: number,
+  k3s: string | undefined,
+  measure: (lab: Lab) => Promise<T>,
+): Promise<T> {
+  const dismiss = reapAfterThisProcess(labHome.directoryOf('bench-app'))
+  const lab = await createHelloSite('bench-app', nodes, k3s)
+  try {
+    await settled(
+      lab,
+      lab.hosts.map(({ name }) => name),
+      nodes,
     )
-    rmSync(join(cwd, 'image'), { recursive: true })
-    const [sent = NaN, storing = NaN] = run(node, 'shop.app', 'store')
-    return { sent: sent / 1e6, building: building / 1_024, storing: storing / 1_024 }
+    createFolder(lab)
+    return await measure(lab)
+  } finally {
+    await lab.down()
+    dismiss()
   }
-  const first = deliver(seedsFrom(0, 500))
-  // It also shifts everything behind it.
-  const changed = deliver(seedsFrom(0, 500).toSpliced(200, 4, ...seedsFrom(1_000, 5)))
-  const large = deliver(seedsFrom(2_000, largeMegabytes))
+}
+
+/** In MB, from the text of `/proc/PID/status`. */
+function peakIn(status: string): number {
+  return (Number(/VmHWM:\s*(\d+)/.exec(status)?.[1]) * 1_024) / 1e6
+}
+
+/** Builds and applies a release of one image. Returns the MB that were sent, and each program's peak memory. */
+async function deliver(
+  lab: Lab,
+  seeds: readonly number[],
+): Promise<Record<'sent' | (typeof programs)[number], number>> {
+  const agent = `/proc/${agentPid(lab.state, lab.hosts[0]!)}`
+  const muster = 'NODE_OPTIONS=--require=./peak.cjs muster'
+  write(lab, 'peak.cjs', printPeak)
+  write(lab, 'app.yaml', '{ name: shop, version: 1.0.0, images: [{ name: shop, archive: image }] }')
+  writeImage(join(folderOf(lab), 'image'), 'shop', seeds)
+  const built = await succeed(
+    lab,
+    `${muster} app build --arch ${ownArchitecture} --out shop.app; rm -r image`,
+  )
+  // Resets the peak.
+  writeFileSync(`${agent}/clear_refs`, '5')
+  const applied = await succeed(lab, `${muster} app apply shop.app`)
+  return {
+    sent: Number(/([\d.]+) MB were new/.exec(applied)?.[1]),
+    'app build': peakIn(built),
+    'app apply': peakIn(applied),
+    'the agent': peakIn(readFileSync(`${agent}/status`, 'utf8')),
+  }
+}
+
+/** What a small change sends to a site of one node, and the memory that a small and a large release take. */
+export async function measureAppTransfer(k3s?: string): Promise<readonly Figure[]> {
+  const { first, changed, large } = await onSite(1, k3s, async (lab) => ({
+    first: await deliver(lab, seedsFrom(0, 500)),
+    // It also shifts everything behind it.
+    changed: await deliver(lab, seedsFrom(0, 500).toSpliced(200, 4, ...seedsFrom(1_000, 5))),
+    large: await deliver(lab, seedsFrom(2_000, 5_000)),
+  }))
   return [
     {
       what: 'app: sent for 5 MB in an image of 500 MB',
@@ -91,30 +119,23 @@ export function measureAppTransfer(program: string, largeMegabytes = 5_000): rea
       goal: { of: 'max', most: 10 },
       values: [changed.sent],
     },
-    ...(['building', 'storing'] as const).flatMap((kind) => [
-      { what: `app: memory for ${kind} 500 MB`, unit: 'MiB', values: [first[kind]] },
-      { what: `app: memory for ${kind} ${largeMegabytes} MB`, unit: 'MiB', values: [large[kind]] },
+    ...programs.flatMap((program) => [
+      { what: `app: memory of ${program}, 500 MB`, unit: 'MB', values: [first[program]] },
+      { what: `app: memory of ${program}, 5 GB`, unit: 'MB', values: [large[program]] },
     ]),
   ]
 }
 
 /** `app apply` of a new image of 500 MB on three nodes, against copying it to each, importing it and running Helm. */
 export async function measureAppApply(runs: number, k3s?: string): Promise<readonly Figure[]> {
-  const dismiss = reapAfterThisProcess(labHome.directoryOf('bench-app'))
-  const lab = await createShopSite('bench-app', k3s)
   const [own, byHand]: [number[], number[]] = [[], []]
-  try {
-    await playStep(lab, steps.bootstrap)
-    createFolder(lab)
+  await onSite(3, k3s, async (lab) => {
     await lab.spawn('h1', ['busybox', 'httpd', '-f', '-p', '8099', '-h', folderOf(lab)])
     for (let run = 1; run <= runs; run++) {
       own.push(await withMuster(lab, 2 * run))
       byHand.push(await manually(lab, 2 * run + 1))
     }
-  } finally {
-    await lab.down()
-    dismiss()
-  }
+  })
   return [
     { what: 'app apply of 500 MB, three nodes', unit: 's', values: own },
     { what: 'the same by hand', unit: 's', values: byHand },
@@ -151,7 +172,7 @@ async function withMuster(lab: Lab, version: number): Promise<number> {
     'app.yaml',
     `{ name: large, version: ${version}.0.0, settle: 0s, parts: [{ name: web, manifests: web.json }], images: [{ name: example.com/shop, archive: image }] }`,
   )
-  await succeed(lab, `muster app build --arch ${ownArchitecture} --out large.app`)
+  await succeed(lab, `muster app build --arch ${ownArchitecture} --out large.app; sync`)
   const startedAt = performance.now()
   await succeed(lab, 'muster app apply large.app')
   return (performance.now() - startedAt) / 1_000
@@ -163,12 +184,12 @@ async function manually(lab: Lab, version: number): Promise<number> {
     join(folderOf(lab), 'chart.tgz'),
     chartOf('web', '1.0.0', parseObjects(prepare(lab, version))),
   )
-  await succeed(lab, 'tar -cf image.tar -C image .')
+  await succeed(lab, 'tar -cf image.tar -C image .; sync')
   const startedAt = performance.now()
   for (const { name } of lab.hosts)
     await succeed(
       lab,
-      `curl -sS --noproxy '*' -o copy.tar http://${address4Of(1)}:8099/image.tar; k3s ctr --address /run/k3s/containerd/containerd.sock --namespace k8s.io images import copy.tar`,
+      `curl -sS --noproxy '*' -o copy.tar http://${address4Of(1)}:8099/image.tar; ${ctrImages} import copy.tar`,
       name,
     )
   await succeed(lab, 'helm upgrade --install --wait by-hand chart.tgz')

@@ -43,24 +43,24 @@ export async function createFeatures(context: Context): Promise<Features> {
   const encryption = await encryptionFeature(context)
   const token = tokenFeature(context)
   const backups = backupsFeature(context, encryption, token)
-  const volumes = volumesFeature(context)
+  const changingApp = (): string | undefined => apps.changing()
+  const volumes = volumesFeature(context, changingApp)
   const nodes = nodesFeature(context, volumes)
   const pods = podsFeature(context, nodes)
   const releases = await releasesFeature(context, {
     backups: backups.service,
     node: nodes.own,
     pods: pods.health,
-    changingApp: () => apps.changing(),
+    changingApp,
   })
   const isServing = (): boolean => nodes.reconciler.isServing
   const apps: AppsFeature = appsFeature(context, {
     isServing,
     intake: releases.intake,
     stageImage: (image, work) => releases.system.receive(image, work),
-    async backUp(namespace, signal) {
-      await backups.service.take(() => undefined, signal)
-      return volumes.backUpNamespace(namespace, signal)
-    },
+    backUpEtcd: (signal) => backups.service.take(() => undefined, signal),
+    backUpVolumes: volumes.backUpNamespace,
+    volumeOperation: volumes.operationIn,
   })
   const events = await eventsFeature(context)
   const features = assemble([

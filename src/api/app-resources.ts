@@ -25,7 +25,7 @@ export interface AppVersion {
 export interface AppItem {
   readonly name: string
   readonly namespace: string
-  /** Of the operator's latest request; 0 for that of install media. */
+  /** Rises with each request or delegated release; 0 for that of install media. */
   readonly serial: number
   readonly step: AppStep
   /** What the step waits for, or why the change failed. */
@@ -35,6 +35,8 @@ export interface AppItem {
   readonly running: AppVersion | null
   /** What a rollback goes to. */
   readonly previous: AppVersion | null
+  /** Whether the latest request is a rollback. */
+  readonly isRollback: boolean
   /** The registry tag that the site follows; may be empty. */
   readonly channel: string
   /** Online nodes that lack its images. */

@@ -2,9 +2,9 @@ import type { Hash } from '../core/model/ids.ts'
 import { compareVersions } from '../core/model/version.ts'
 import { MusterError } from '../errors/index.ts'
 import { appLimits } from './limits.ts'
-import { type AppRecord, isChanging, rollbackTarget } from './record.ts'
+import { type AppRecord, isChanging, mayRepeat, rollbackTarget } from './record.ts'
 import { type AppRelease, refused, type Verifier } from './release.ts'
-import type { SignedAppRequest, Submission } from './request.ts'
+import type { AppRequest, SignedAppRequest, Submission } from './request.ts'
 
 /** What decides whether a site accepts a submission. */
 export interface Authority {
@@ -23,12 +23,16 @@ export function admit(submission: Submission, release: AppRelease | undefined, s
     submission.kind === 'request' ? requested(submission, release, site) : delegated(release!, site)
   if (release !== undefined) checkPlace(next, release, site.records)
   if (isChanging(next.step)) throw new MusterError('ERR_APP_BUSY', { name: next.name })
+  const isRollback = submission.kind === 'request' && submission.request.action.kind === 'rollback'
   return {
     ...next,
     namespace: release?.namespace ?? next.namespace,
     step: 'checking',
     message: '',
     notes: [],
+    restoreHints: isRollback || next.step === 'failed' ? next.restoreHints : [],
+    hasBegun: false,
+    isRollback,
     history: site.history,
     isFromChannel: submission.kind === 'release' && submission.isFromChannel,
     tries: 0,
@@ -54,7 +58,7 @@ export function compareAppVersions(a: string, b: string): number {
 }
 
 function requested(
-  { request, signer, signature, secretsKey }: SignedAppRequest,
+  { request, signer, signature }: SignedAppRequest,
   release: AppRelease | undefined,
   site: Authority,
 ): AppRecord {
@@ -69,9 +73,7 @@ function requested(
   if (!isGenuine || !site.operators.includes(signer))
     throw refused('no operator key of this site has signed it')
   const known = site.records.find((each) => each.name === name)
-  if (serial === known?.serial) throw refused(`the site already has this request for ${name}`)
-  if (serial < Math.max(known?.serial ?? 0, site.highestSerial(name)))
-    throw refused(`the site has a newer request for ${name}`)
+  checkSerial(request, known, site)
   const record = { ...(known ?? blank), name, serial, signer, backsUp }
   if (action.kind !== 'apply') {
     if (known === undefined) throw refused(`the site has no application ${name}`)
@@ -89,7 +91,8 @@ function requested(
   )
   if (newer && !action.mayDowngrade)
     throw refused(`${name} ${version} is older than the site's ${newer.version}`)
-  const { values, secrets, delegation } = action
+  const { values, secrets, secretsKey, delegation } = action
+  const kept = action.keepsValues ? (record.running ?? record.wanted) : null
   // A channel that moves on to the same key must not bring back what the operator has just replaced.
   const keepsFloor =
     delegation?.key === record.delegation?.key &&
@@ -101,8 +104,21 @@ function requested(
     delegation,
     after: keepsFloor ? record.after : version,
     secretsKeys: [...new Set([...record.secretsKeys, ...others])],
-    wanted: { release: release.id, version, values, secrets },
+    wanted: {
+      release: release.id,
+      version,
+      values: { ...kept?.values, ...values },
+      secrets: kept?.secrets ?? secrets,
+    },
   }
+}
+
+function checkSerial({ name, serial }: AppRequest, known: AppRecord | undefined, site: Authority): void {
+  const highest = Math.max(known?.serial ?? 0, site.highestSerial(name))
+  if (serial < highest) throw refused(`the site has a newer request for ${name}`)
+  if (serial === known?.serial) {
+    if (!mayRepeat(known, site.history)) throw refused(`the site already has this request for ${name}`)
+  } else if (serial === highest && serial > 0) throw refused(`a restore has undone this request for ${name}`)
 }
 
 function delegated({ id, name, version, signer }: AppRelease, site: Authority): AppRecord {
@@ -111,9 +127,17 @@ function delegated({ id, name, version, signer }: AppRelease, site: Authority): 
     throw refused(`the key that signed it may not release ${name} on this site`)
   const lapse = lapseOf(record, site)
   if (lapse !== undefined) throw refused(`${name} needs \`muster app apply\`, because ${lapse}`)
+  if (id === record.wanted.release && mayRepeat(record, site.history)) return record
   if (compareAppVersions(version, record.after) <= 0)
     throw refused(`${name} ${version} is not newer than ${record.after}`)
-  return { ...record, after: version, backsUp: true, wanted: { ...record.wanted, release: id, version } }
+  // The higher serial ends the delegation if a restore undoes this release.
+  return {
+    ...record,
+    serial: record.serial + 1,
+    after: version,
+    backsUp: true,
+    wanted: { ...record.wanted, release: id, version },
+  }
 }
 
 function checkPlace(
@@ -134,6 +158,7 @@ function checkPlace(
 
 const blank: Omit<AppRecord, 'name' | 'serial' | 'signer' | 'backsUp'> = {
   namespace: '',
+  namespaces: [],
   delegation: null,
   after: '',
   secretsKeys: [],
@@ -145,8 +170,11 @@ const blank: Omit<AppRecord, 'name' | 'serial' | 'signer' | 'backsUp'> = {
   step: 'removed',
   message: '',
   notes: [],
+  restoreHints: [],
+  hasBegun: false,
   history: '',
   isFromChannel: false,
+  isRollback: false,
   touched: [],
   tries: 0,
 }

@@ -1,4 +1,5 @@
 import type { AppChange } from '../api/app-resources.ts'
+import { appLimits } from './limits.ts'
 import { fieldsBelow, isHook, type Rendered, titleOf } from './objects.ts'
 import { keepAnnotation } from './post-render.ts'
 
@@ -26,7 +27,9 @@ export function diffObjects(
     if (to === undefined)
       return [{ action: from.annotations[keepAnnotation] === 'keep' ? 'keep' : 'prune', object, fields: [] }]
     const fields = changedFields(from, to)
-    return fields.length === 0 ? [] : [{ action: 'change', object, fields }]
+    const more = fields.length - appLimits.diffFields
+    const shown = more > 0 ? [...fields.slice(0, -more), `and ${more} more`] : fields
+    return fields.length === 0 ? [] : [{ action: 'change', object, fields: shown }]
   })
 }
 

@@ -24,9 +24,19 @@ export interface HelmInit {
 
 type Write = (name: string, content: string | Uint8Array) => Promise<string>
 
-/** Errors that say nothing about the release. A webhook that does not answer does. */
-const outage =
-  /^(?!.*webhook).*(cluster unreachable|connection refused|connection reset|etcdserver:|apiserver not ready|connection lost)/is
+/** Errors that say nothing about the release. After a power cut, a webhook's pod starts later than the API. */
+const outages = [
+  'cluster unreachable',
+  'connection refused',
+  'connection reset',
+  'connection lost',
+  'i/o timeout',
+  'TLS handshake timeout',
+  'etcdserver:',
+  'apiserver not ready',
+  'the server is currently unable to handle the request',
+  'failed calling webhook',
+]
 
 /** `--force-conflicts` overrides manual edits. */
 const applying = ['--server-side=true', '--force-conflicts', '--history-max=20']
@@ -119,7 +129,7 @@ export class HelmProgram implements Helm {
 
   async uninstall(name: string, sparesMarked: boolean): Promise<void> {
     // An upgrade reads the annotation that keeps an object from the cluster, but an uninstall from its stored manifest.
-    if (sparesMarked && !(await this.state(name)).isPending)
+    if (sparesMarked)
       await this.#run(async (write) => [
         'upgrade',
         name,
@@ -163,7 +173,9 @@ export class HelmProgram implements Helm {
     })
     if (exitCode === 0) return stdout
     const detail = `\`helm ${words.slice(0, 2).join(' ')}\` failed: ${helmError(stderr).replaceAll(`${home.path}/`, '') || `exit code ${exitCode}`}`
-    throw exitCode > 128 || outage.test(detail) ? new Error(detail) : refused(detail)
+    throw exitCode > 128 || outages.some((text) => detail.includes(text))
+      ? new Error(detail)
+      : refused(detail)
   }
 }
 

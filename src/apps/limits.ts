@@ -11,4 +11,7 @@ export const appLimits = {
   chartBytes: 1_000_000,
   messageLength: 1_000,
   notes: 12,
+  /** Lines of a diff for one object: the schema of a CRD has thousands of fields. */
+  diffFields: 50,
+  diffObjects: 10_000,
 } as const

@@ -1,7 +1,7 @@
 import { type Document, isMap, isSeq, parseAllDocuments, visit, type YAMLMap } from 'yaml'
 import { fieldsOf, itemsOf, textOf } from '../core/model/json.ts'
 import { orElse } from '../core/model/or-else.ts'
-import { parseReference, referenceText } from '../os/registry/reference.ts'
+import { qualified } from './image-names.ts'
 
 /** A Kubernetes object as Helm has rendered it. */
 export interface Rendered {
@@ -70,11 +70,6 @@ export function isHook({ annotations }: Rendered): boolean {
 
 export function isTest({ annotations }: Rendered): boolean {
   return /^test(-success|-failure)?$/.test(textOf(annotations['helm.sh/hook']) ?? '')
-}
-
-/** An image's name as containerd has it, such as `docker.io/library/nginx:1.27`. Throws ERR_REGISTRY_REFERENCE. */
-export function qualified(image: string): string {
-  return referenceText(parseReference(`oci:${image}`)).slice('oci:'.length)
 }
 
 /** The containers of an object, at any depth: custom resources have pod templates too. */

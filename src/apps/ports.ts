@@ -40,13 +40,15 @@ export interface Workloads {
   disown(namespace: string, objects: readonly Rendered[]): Promise<void>
   /** Marks claims, and the objects that own them, so that an upgrade does not prune them. */
   protectClaims(
-    namespace: string,
+    namespaces: readonly string[],
   ): Promise<{ readonly claims: readonly string[]; readonly hasOwners: boolean }>
   health(namespace: string, parts: readonly string[]): Promise<Health>
   /** Which pods fail and why, without their output. */
   diagnose(namespace: string, parts: readonly string[]): Promise<readonly string[]>
   /** Deletes the broken pods of another revision, for which a StatefulSet would wait forever. */
   unstick(namespace: string, parts: readonly string[]): Promise<void>
+  /** Records an interrupted operation of Helm as failed, and touches none of its objects. */
+  unblockHelm(namespace: string, part: string): Promise<void>
   setTaint(node: string, isTainted: boolean): Promise<void>
 }
 
@@ -85,7 +87,8 @@ export interface ImageStore {
     pathOf: (blob: AppBlob) => string,
     signal: AbortSignal,
   ): Promise<void>
-  unpin(name: string): Promise<void>
+  /** Deletes the images with these names, except those that a pod on the node still names. */
+  remove(names: readonly string[], node: string): Promise<void>
   /** Where it keeps an imported blob. */
   pathOf(blob: AppBlob): string
 }

@@ -1,6 +1,7 @@
 import { isAlias, isMap } from 'yaml'
 import { fieldsOf } from '../core/model/json.ts'
-import { containersOf, isHook, isTest, qualified, type Rendered, titleOf } from './objects.ts'
+import { qualified } from './image-names.ts'
+import { containersOf, isHook, isTest, type Rendered, titleOf } from './objects.ts'
 import { type AppImage, refused } from './release.ts'
 
 export interface RenderRules {

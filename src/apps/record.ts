@@ -1,4 +1,4 @@
-import type { AppStep, AppVersion } from '../api/app-resources.ts'
+import type { AppItem, AppStep, AppVersion } from '../api/app-resources.ts'
 import type { Hash } from '../core/model/ids.ts'
 import type { Delegation, SiteValues } from './request.ts'
 
@@ -15,11 +15,13 @@ export interface TouchedPart {
 export interface AppRecord {
   readonly name: string
   readonly namespace: string
+  /** Its own, and every other in which one of its releases may have had volumes. */
+  readonly namespaces: readonly string[]
   readonly serial: number
   /** The operator key behind the settings and the delegation. */
   readonly signer: string
   readonly delegation: Delegation | null
-  /** A delegated release must be newer than this version, so that none is tried twice. */
+  /** A delegated release must be newer than this version, so that none is applied twice. */
   readonly after: string
   /** Every key that may open the secrets of a deployment. */
   readonly secretsKeys: readonly string[]
@@ -34,10 +36,15 @@ export interface AppRecord {
   readonly step: AppStep
   readonly message: string
   readonly notes: readonly string[]
+  /** How to get the data from before the last change, and from before those that it undoes. */
+  readonly restoreHints: readonly string[]
   /** The cluster and epoch in which the change was requested. */
   readonly history: string
   readonly backsUp: boolean
   readonly isFromChannel: boolean
+  readonly isRollback: boolean
+  /** Whether the change has got past its backup. */
+  readonly hasBegun: boolean
   /** Not empty after a failure that was not rolled back. */
   readonly touched: readonly TouchedPart[]
   /** How often the current step has begun. */
@@ -51,6 +58,13 @@ export function isFinal(step: AppStep): boolean {
 /** Whether workloads may be between two versions. No other request is accepted then. */
 export function isChanging(step: AppStep): boolean {
   return ['upgrading', 'verifying', 'pruning', 'rolling-back'].includes(step)
+}
+
+/** Whether the failed request may be submitted again: it has disturbed no running version, and no restore has undone it. */
+export function mayRepeat(record: AppRecord, history: string): boolean {
+  return (
+    record.step === 'failed' && record.history === history && (!record.hasBegun || record.running === null)
+  )
 }
 
 export function rollbackTarget({ running, previous, touched }: AppRecord): Deployment | null {
@@ -69,12 +83,22 @@ export function heldBy({
 }: AppRecord): readonly Hash[] {
   const isInUse = touched.length > 0 || (running === null && installed.length > 0)
   const ids = [
-    !isFinal(step) && step !== 'checking' && wanted?.release,
+    step === 'rolling-back' ? running?.release : isChanging(step) && wanted?.release,
     isInUse && lastApplied,
     running?.release,
+    !isFinal(step) && step !== 'checking' && wanted?.release,
     previous?.release,
   ]
   return [...new Set(ids.flatMap((id) => id || []))]
+}
+
+/** The releases whose pods may be scheduled. */
+export function releasesInUse({
+  step,
+  wanted,
+  running,
+}: Pick<AppItem, 'step' | 'wanted' | 'running'>): readonly Hash[] {
+  return [running, isChanging(step) ? wanted : null].flatMap((each) => each?.release ?? [])
 }
 
 export function versionOf(deployment: AppVersion | null): AppVersion | null {

@@ -40,6 +40,10 @@ export type AppAction =
       readonly release: Hash
       readonly delegation: Delegation | null
       readonly mayDowngrade: boolean
+      /** Made without a site folder: the site keeps its secrets, and the values of the parts that it does not name. */
+      readonly keepsValues: boolean
+      /** The age identity that opens the secrets. A stick has none, and relies on the servers' copy. */
+      readonly secretsKey: string
     } & SiteValues)
   | { readonly kind: 'rollback'; readonly release: Hash }
   | { readonly kind: 'remove' }
@@ -56,8 +60,6 @@ export interface AppRequest {
 export interface SignedAppRequest extends Signed {
   readonly kind: 'request'
   readonly request: AppRequest
-  /** The age identity that opens the secrets. A stick has none, and relies on the servers' copy. */
-  readonly secretsKey: string
 }
 
 /** An operator's request, or a release under a delegation. */
@@ -83,6 +85,8 @@ const action = tagged<'kind', AppAction>('kind', {
     mayDowngrade: boolean,
     values: dictionary(settings, appLimits.parts),
     secrets: settings,
+    keepsValues: boolean,
+    secretsKey: text(128),
   }),
   rollback: struct({ kind: oneOf('rollback'), release: hashCodec }),
   remove: struct({ kind: oneOf('remove') }),
@@ -94,7 +98,6 @@ export const submissionCodec: Codec<Submission> = tagged<'kind', Submission>('ki
     request: struct({ networkId: hashCodec, name: nameCodec, serial: integer(), backsUp: boolean, action }),
     signer: hashCodec,
     signature: signatureCodec,
-    secretsKey: text(128),
   }),
   release: struct({ kind: oneOf('release'), release: hashCodec, isFromChannel: boolean }),
 })

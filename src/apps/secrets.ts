@@ -1,5 +1,6 @@
 import { buffer } from 'node:stream/consumers'
 import { armor, Decrypter, Encrypter, identityToRecipient } from 'age-encryption'
+import { orElse } from '../core/model/or-else.ts'
 import { refused } from './release.ts'
 
 export { generateIdentity as newSecretsKey } from 'age-encryption'
@@ -19,7 +20,8 @@ export async function openSecrets(sealed: string, keys: readonly string[]): Prom
   if (sealed === '') return {}
   try {
     const decrypter = new Decrypter()
-    for (const key of keys) decrypter.addIdentity(key)
+    // A malformed key must not keep the others from being tried.
+    for (const key of keys) orElse(() => decrypter.addIdentity(key), undefined)
     const plain = await buffer(await decrypter.decrypt(ReadableStream.from([armor.decode(sealed)])))
     return JSON.parse(plain.toString()) as AppSecrets
   } catch {

@@ -117,7 +117,10 @@ export class AppStore {
     const missing = blobs.filter((blob) => !this.has(blob))
     const total = bytesOf(missing)
     const read: ReadChunk = async (id) => (await this.find(id)) ?? fetch(id)
-    if (missing.length > 0 && (await this.#spareBytes()) < growth * total) throw await this.#full(total)
+    let begun = 0
+    for (const { list } of missing) begun += (await unlessMissing(stat(await this.#partOf(list))))?.size ?? 0
+    if (missing.length > 0 && (await this.#spareBytes()) + begun < growth * total)
+      throw await this.#full(total)
     let done = 0
     const advance = (bytes: number): void => {
       signal.throwIfAborted()
@@ -131,15 +134,16 @@ export class AppStore {
     }
   }
 
-  /** Deletes those of these blobs that are damaged, so that they are fetched again. */
-  async verify(blobs: readonly AppBlob[]): Promise<void> {
-    for (const blob of blobs.filter((each) => this.has(each))) {
-      const list = await this.find(blob.list)
-      const chunks = list && decodeChunks(list)
-      if (chunks && (await goodChunks(this.pathOf(blob), chunks)) === chunks.length) continue
-      await rm(this.pathOf(blob), { force: true })
-      await this.#scan()
-    }
+  async isDamaged(blob: AppBlob): Promise<boolean> {
+    if (!this.has(blob)) return false
+    const list = await this.find(blob.list)
+    const chunks = list && decodeChunks(list)
+    return chunks === undefined || (await goodChunks(this.pathOf(blob), chunks)) < chunks.length
+  }
+
+  async discard(blob: AppBlob): Promise<void> {
+    await rm(this.pathOf(blob), { force: true })
+    await this.#scan()
   }
 
   /** Replaces a blob with a hard link to an identical file, if the file system allows that. */

@@ -574,7 +574,7 @@ export class MusterClient {
     return applyApp(this.#session(options), source, options)
   }
 
-  /** What applying a release would change. The node must be a server. */
+  /** What applying a release would change. */
   async diffApp(source: string, options: AppOptions = {}): Promise<AppDiff> {
     const { diffApp } = await import('./apps/requests.ts')
     return diffApp(this.#session(options), source, options)

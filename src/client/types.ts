@@ -136,7 +136,7 @@ export interface AppOptions extends AppChangeOptions {
 export interface AppSettings {
   /** The text of a values file, by part. */
   readonly values?: Readonly<Record<string, string>>
-  /** The text of `secrets.age`, and the age identity that opens it. */
+  /** The text of `secrets.age`, and the age identity that opens it. Left out: the site keeps its secrets and other values. */
   readonly secrets?: string
   readonly secretsKey?: string
   /** One of these keys, in PEM, must have signed the release. Optional for a file. */
@@ -219,6 +219,8 @@ export interface BackupConfigOptions extends RequestOptions {
 
 /** Options of `restore`. */
 export interface RestoreOptions extends EpochOptions {
+  /** A directory with files of `muster app build`. Those that the restored site runs are uploaded. */
+  readonly releases?: string | undefined
   /** A key that may read the volumes in the off-site bucket. */
   readonly credentials?: VolumeOptions['credentials']
   /** Path of a key that only decrypts the backup, such as one that was removed since. Default: the client's key. */

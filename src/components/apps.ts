@@ -5,6 +5,7 @@ import { runProgram } from '../adapters/exec.ts'
 import { AdminApi } from '../adapters/k3s/apps/admin-api.ts'
 import { Containerd } from '../adapters/k3s/apps/containerd.ts'
 import { KubeLedger } from '../adapters/k3s/apps/ledger.ts'
+import { imagesOfPods } from '../adapters/k3s/apps/pod-images.ts'
 import { KubeWorkloads } from '../adapters/k3s/apps/workloads.ts'
 import { KubeApi } from '../adapters/k3s/kube-api.ts'
 import { layoutUnder } from '../adapters/k3s/layout.ts'
@@ -29,7 +30,8 @@ interface AppPortsInit {
 
 export function createAppPorts({ root, k3sPath, config }: AppPortsInit, environment: Environment): AppPorts {
   const layout = layoutUnder(root)
-  const api = new AdminApi(new KubeApi(layout, '127.0.0.1'))
+  const kube = new KubeApi(layout, '127.0.0.1')
+  const api = new AdminApi(kube)
   const architecture = process.arch === 'x64' ? 'amd64' : process.arch
   return {
     ledger: new KubeLedger(api),
@@ -38,6 +40,7 @@ export function createAppPorts({ root, k3sPath, config }: AppPortsInit, environm
       ctr: [k3sPath, 'ctr'],
       socket: join(root, '/run/k3s/containerd/containerd.sock'),
       directory: join(layout.agent, 'containerd'),
+      imagesOfPods: (node) => imagesOfPods(kube, node),
     }),
     helm(release, pathOf, signal) {
       const program = release.helm[architecture]

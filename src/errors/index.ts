@@ -606,7 +606,7 @@ const catalogue = {
     exitCode: 1,
   },
   ERR_APP_HELM: {
-    message: 'Cannot get Helm 4: {detail}.',
+    message: 'Cannot get Helm 4.2 or later: {detail}.',
     hint: 'Pass `--helm FILE` for this computer and for Linux on each architecture, or name a mirror in $MUSTER_HELM_RELEASES.',
     exitCode: 1,
   },
@@ -637,7 +637,7 @@ const catalogue = {
   },
   ERR_APP_FAILED: {
     message: '{detail}',
-    hint: 'The site does not retry this request. `kubectl -n {namespace} get events` has more.',
+    hint: 'Correct the cause, and apply again. `kubectl -n {namespace} get events` has more.',
     exitCode: 1,
   },
   ERR_NETBOOT: {

@@ -128,7 +128,7 @@ function fleetPage(sites: readonly SiteEntry[], { offset }: Position, width: num
       [`${index === offset ? '>' : ' '} ${marks[tone]}`, tone],
       [site.name, index === offset ? 'strong' : 'plain'],
       [nodes ? `${nodes.filter(({ isOnline }) => isOnline).length}/${nodes.length}` : '', 'plain'],
-      ...(hasApps ? [[site.view?.applications ?? '', 'plain'] as const] : []),
+      ...(hasApps ? [[cut(site.view?.applications ?? '', Math.floor(width / 3)), 'plain'] as const] : []),
       [site.error === '' ? headline : `${headline}: ${site.error}`, tone === 'good' ? 'plain' : tone],
     ]
   })

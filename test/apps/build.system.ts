@@ -1,7 +1,10 @@
 // Proves `muster app build` with real Helm and a real registry, and that a real containerd takes its images.
 import { spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -9,7 +12,9 @@ import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { releaseKey, writeRelease } from '../../simulations/sequences/site/apps.ts'
 import { Containerd } from '../../src/adapters/k3s/apps/containerd.ts'
+import { chartOf } from '../../src/apps/chart.ts'
 import { appendToIso, appsOnMedia } from '../../src/apps/iso-pack.ts'
+import { parseObjects } from '../../src/apps/objects.ts'
 import { packOf } from '../../src/apps/pack.ts'
 import { appPaths } from '../../src/apps/places.ts'
 import { openPublishedPack } from '../../src/apps/registry.ts'
@@ -24,6 +29,7 @@ import { parseReference } from '../../src/os/registry/reference.ts'
 import { blobOf, Uploader } from '../../src/os/registry/uploader.ts'
 import { createInstaller } from '../../src/os/wiring/installer.ts'
 import { closing } from '../../src/system/disposable.ts'
+import { sha256 } from '../../src/system/sha256.ts'
 import { configOf, ownArchitecture, saveImage, tarOf } from '../support/container-image.ts'
 import { startRegistry, type TestRegistry } from '../support/registry.ts'
 import { timeFactor } from '../support/time-factor.ts'
@@ -31,6 +37,7 @@ import { provideHelm } from '../support/tools.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'muster-app-build-'))
 const { signal } = new AbortController()
+const otherArchitecture = ownArchitecture === 'amd64' ? 'arm64' : 'amd64'
 let registry: TestRegistry
 let environment: Record<string, string>
 let upstream = ''
@@ -67,6 +74,34 @@ async function build(rest: string, ...words: readonly string[]): Promise<string>
 const pod = (image: string): string =>
   `apiVersion: v1\nkind: Pod\nmetadata: { name: a }\nspec:\n  containers:\n    - image: ${image}\n`
 
+/** The tag 1 is an index, whose digest it returns, and the tag 2 a single manifest. */
+async function pushImage(
+  name: string,
+  layer: Buffer,
+  architectures: readonly string[] = [ownArchitecture],
+): Promise<string> {
+  await using uploader = closing(
+    new Uploader(parseReference(`oci:${registry.host}/${name}`), { access: dockerAccess(environment) }),
+  )
+  const put = (type: string, bytes: Buffer) =>
+    uploader.putBlob(blobOf(`application/vnd.oci.image.${type}`, bytes))
+  const manifests = []
+  for (const architecture of architectures) {
+    const manifest = {
+      schemaVersion: 2,
+      mediaType: mediaTypes.manifest,
+      config: await put('config.v1+json', Buffer.from(configOf([layer], architecture))),
+      layers: [await put('layer.v1.tar+gzip', gzipSync(layer))],
+    }
+    manifests.push({
+      ...(await uploader.putManifest(manifest, '2')),
+      platform: { os: 'linux', architecture },
+    })
+  }
+  const index = { schemaVersion: 2, mediaType: mediaTypes.index, manifests }
+  return (await uploader.putManifest(index, '1')).digest
+}
+
 beforeAll(async () => {
   registry = await startRegistry()
   const PATH = `${dirname(await provideHelm())}:${await providePodTools(console.log)}`
@@ -77,29 +112,7 @@ beforeAll(async () => {
     MUSTER_SITE: '',
     MUSTER_HELM_RELEASES: `http://${registry.host}`,
   }
-  await using uploader = closing(
-    new Uploader(parseReference(`oci:${registry.host}/db`), { access: dockerAccess(environment) }),
-  )
-  const layer = tarOf({ db: 'db' })
-  const manifest = {
-    schemaVersion: 2,
-    mediaType: mediaTypes.manifest,
-    config: await uploader.putBlob(
-      blobOf('application/vnd.oci.image.config.v1+json', Buffer.from(configOf([layer]))),
-    ),
-    layers: [await uploader.putBlob(blobOf('application/vnd.oci.image.layer.v1.tar+gzip', gzipSync(layer)))],
-  }
-  const index = {
-    schemaVersion: 2,
-    mediaType: mediaTypes.index,
-    manifests: [
-      {
-        ...(await uploader.putManifest(manifest, '2')),
-        platform: { os: 'linux', architecture: ownArchitecture },
-      },
-    ],
-  }
-  upstream = (await uploader.putManifest(index, '1')).digest
+  upstream = await pushImage('db', tarOf({ db: 'db' }))
   saveImage(`${root}/web.tar`, 'web:1', { page: 'web' })
   write({
     key: releaseKey().export({ type: 'pkcs8', format: 'pem' }).toString(),
@@ -116,7 +129,7 @@ afterAll(async () => {
   rmSync(root, { recursive: true })
 })
 
-it('builds a release whose images containerd imports, pins and unpins', async () => {
+it('builds a release whose images containerd imports, pins and deletes', async () => {
   const parts = 'parts: [{ name: db, chart: ./db, values: [db.yaml] }, { name: web, kustomization: web }]'
   expect(
     await build(
@@ -153,7 +166,7 @@ it('builds a release whose images containerd imports, pins and unpins', async ()
     { stdio: 'ignore' },
   )
   onTestFinished(async () => void (daemon.kill('SIGKILL') && (await once(daemon, 'exit'))))
-  const containerd = new Containerd({ ctr: ['ctr'], socket, directory })
+  const containerd = new Containerd({ ctr: ['ctr'], socket, directory, imagesOfPods: async () => ['web:1'] })
   await vi.waitFor(() => containerd.pinned(), { timeout: 60_000 * timeFactor, interval: 200 })
   const named = new Map(
     images.flatMap(({ name, digest, platforms }) =>
@@ -161,7 +174,7 @@ it('builds a release whose images containerd imports, pins and unpins', async ()
     ),
   )
   await containerd.import(named, (blob) => store.pathOf(blob), signal)
-  await containerd.unpin(images[0]!.name)
+  await containerd.remove([images[0]!.name, 'docker.io/library/web:1'], 'node')
   expect(await containerd.pinned()).toEqual(
     new Map([...named].slice(1).map(([name, { manifest }]) => [name, `sha256:${manifest.sha256}`])),
   )
@@ -188,6 +201,61 @@ it('pushes a release of images alone, which needs a trusted key to be applied', 
   expect(await openPublishedPack(channel, { access: dockerAccess(environment) }, digest)).toBeUndefined()
 })
 
+it("sends only the change of the application's own image, although the registry has it compressed", async () => {
+  const [data, store] = [randomBytes(4e6).toString('hex'), await AppStore.open(`${root}/site`)]
+  let sent = 0
+  for (const code of ['first', 'the second']) {
+    await pushImage('acme/shop-web', tarOf({ code, data }))
+    await build(`images: ["${registry.host}/acme/shop-web:1"]`)
+    await using delivery = await openDelivery(`${root}/shop.app`, {})
+    const fetch = async (id: string): Promise<Uint8Array> => {
+      const bytes = await delivery.read(id)
+      sent += bytes.length
+      return bytes
+    }
+    sent = 0
+    await store.download(blobsOf(delivery.release), { fetch, signal })
+  }
+  expect(sent).toBeLessThan(2e6)
+})
+
+it('fetches remote charts, dependencies, and the Helm of a second architecture', async () => {
+  const packed = (name: string): Buffer =>
+    chartOf(name, '1.0.0', parseObjects(pod(`${registry.host}/both:1`)))
+  const [edition, program] = [
+    `/helm-v4.2.0-linux-${otherArchitecture}.tar.gz`,
+    gzipSync(tarOf({ 'linux/helm': 'Helm' })),
+  ]
+  const files: Record<string, string | Buffer> = {
+    '/index.yaml':
+      'apiVersion: v1\nentries: { cache: [{ apiVersion: v2, name: cache, version: 1.0.0, urls: [cache-1.0.0.tgz] }] }',
+    '/cache-1.0.0.tgz': packed('cache'),
+    [edition]: program,
+    [`${edition}.sha256sum`]: sha256('another'),
+  }
+  await using server = createServer(({ url = '' }, response) => response.end(files[url])).listen(
+    0,
+    '127.0.0.1',
+  )
+  await once(server, 'listening')
+  const repo = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  environment['MUSTER_HELM_RELEASES'] = repo
+  for (const name of ['HELM_CACHE_HOME', 'HELM_CONFIG_HOME']) vi.stubEnv(name, `${root}/helm-home`)
+  write({
+    'outer/Chart.yaml': `{ apiVersion: v2, name: outer, version: 1.0.0, dependencies: [{ name: cache, version: 1.0.0, repository: "${repo}" }] }`,
+  })
+  await pushImage('both', tarOf({}), ['amd64', 'arm64'])
+  const parts = `parts: [{ name: a, chart: cache, repo: "${repo}", version: 1.0.0 }, { name: b, chart: ./outer }]`
+  expect(await build(parts, '--arch', otherArchitecture)).toMatch(/checksum does not match/)
+  files[`${edition}.sha256sum`] = sha256(program)
+  expect(await build(parts, '--arch', otherArchitecture)).toMatch(/1 image.*exit 0/s)
+  await using delivery = await openDelivery(`${root}/shop.app`, {})
+  expect(delivery.release).toMatchObject({
+    helm: { [otherArchitecture]: { sha256: sha256('Helm') } },
+    images: [{ platforms: { amd64: {}, arm64: {} } }],
+  })
+})
+
 it.each([
   ['parts: [{ name: db, chart: ./db }]', /helm template db.*pod.yaml.*set the image/s],
   ['parts: [{ name: db, chrt: ./db }]', /app.yaml:3.*chart/s],
@@ -198,10 +266,9 @@ it.each([
 })
 
 it('refuses an image that lacks an architecture', async () => {
-  const other = ownArchitecture === 'amd64' ? 'arm64' : 'amd64'
   for (const tag of [1, 2])
-    expect(await build(`images: ["${registry.host}/db:${tag}"]`, '--arch', other)).toMatch(
-      new RegExp(`linux/${other}.*exit 1`, 's'),
+    expect(await build(`images: ["${registry.host}/db:${tag}"]`, '--arch', otherArchitecture)).toMatch(
+      new RegExp(`linux/${otherArchitecture}.*exit 1`, 's'),
     )
 })
 

@@ -1,7 +1,7 @@
 // Proves with real Helm and a real Kubernetes API, without pods, that no upgrade, rollback or removal deletes a claim.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
@@ -68,10 +68,7 @@ contexts: [{ name: a, context: { cluster: a, user: a } }]
 clusters: [{ name: a, cluster: { server: "https://${address}:6443", certificate-authority: ${cert} } }]
 users: [{ name: a, user: { client-certificate: ${cert}, client-key: ${key} } }]`,
   )
-  await vi.waitFor(
-    async () => expect((await kube.ask('server', { path: '/readyz' }))?.status).toBe(200),
-    patiently,
-  )
+  await vi.waitUntil(async () => (await kube.ask('server', { path: '/readyz' }))?.status === 200, patiently)
   await vi.waitFor(() => workloads.writeSecrets('shop', { db: { password: btoa('secret') } }), patiently)
 }, 3 * patiently.timeout)
 
@@ -80,7 +77,11 @@ afterAll(async () => {
   rmSync(root, { recursive: true })
 })
 
-function helmOf(yaml: string, timeoutSeconds = 60 * timeFactor): readonly [HelmProgram, AppPart] {
+function helmOf(
+  yaml: string,
+  timeoutSeconds = 60 * timeFactor,
+  helm = program,
+): readonly [HelmProgram, AppPart] {
   const path = join(mkdtempSync(join(root, 'chart-')), 'blob')
   writeFileSync(path, chartOf('web', '1.0.0', parseObjects(yaml)))
   const release = {
@@ -93,7 +94,7 @@ function helmOf(yaml: string, timeoutSeconds = 60 * timeFactor): readonly [HelmP
   return [
     new HelmProgram({
       run: runProgram,
-      program,
+      program: helm,
       muster: thisProgram(),
       kubeconfig: join(root, 'kubeconfig'),
       release,
@@ -169,7 +170,7 @@ spec:
       method: 'POST',
       body: { metadata, spec: claim },
     })
-    await helm.uninstall('web', (await workloads.protectClaims('shop')).hasOwners)
+    await helm.uninstall('web', (await workloads.protectClaims(['shop'])).hasOwners)
     expect([
       await names('persistentvolumeclaims'),
       await names('configmaps'),
@@ -177,6 +178,28 @@ spec:
     ]).toEqual([['data', 'owned'], ['owner'], ['db']])
   },
 )
+
+it('rolls back to a kept object that the failed release has dropped, also after an interruption', async () => {
+  const [helm, part] = helmOf(
+    '{ apiVersion: v1, kind: ConfigMap, metadata: { name: kept, annotations: { helm.sh/resource-policy: keep } } }',
+  )
+  await helm.upgrade(part, '')
+  const [next] = helmOf(
+    `{ apiVersion: v1, kind: PersistentVolumeClaim, metadata: { name: waits }, spec: ${JSON.stringify(claim)} }`,
+    undefined,
+    join(root, 'mortal'),
+  )
+  writeFileSync(join(root, 'mortal'), `#!/bin/sh\necho $$ >"$0.pid"\nexec ${program} "$@"`, { mode: 0o700 })
+  const killed = next.upgrade(part, '').catch(String)
+  await vi.waitFor(async () => expect(await names('persistentvolumeclaims')).toContain('waits'), patiently)
+  process.kill(Number(readFileSync(join(root, 'mortal.pid'), 'utf8')), 'SIGKILL')
+  await killed
+  expect(await helm.state('web')).toEqual({ revision: 1, isPending: true })
+  await workloads.unblockHelm('shop', 'web')
+  expect(await helm.state('web')).toEqual({ revision: 1, isPending: false })
+  await helm.rollback('web', 1)
+  expect(await helm.state('web')).toEqual({ revision: 3, isPending: false })
+})
 
 it('applies the CRDs that Helm would not upgrade', async () => {
   const [helm, part] = helmOf(`apiVersion: apiextensions.k8s.io/v1
@@ -201,7 +224,7 @@ it('lets only one server write a record or take the Lease', async () => {
   expect(await ledger.list()).toEqual([{ value: { ...record, serial: 2 }, version }])
   const taken = await ledger.writeLease('a', '')
   const freed = await ledger.writeLease('', taken)
-  await expect(ledger.writeLease('b', taken)).rejects.toThrow()
+  await expect(ledger.writeLease('b', taken)).rejects.toThrow(/modified/)
   expect(await ledger.readLease()).toEqual({ value: '', version: freed })
 })
 

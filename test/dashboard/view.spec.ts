@@ -58,6 +58,21 @@ describe('the view of a site', () => {
 })
 
 describe('a fleet', () => {
+  it('shows which site runs which version of an application', () => {
+    const sites = (['running', 'upgrading'] as const).map((step) => {
+      const shop = { name: 'shop', step, running: { version: '2.4' }, wanted: { version: '2.5' } }
+      return { name: step, view: viewOf({ ...siteFixture(3), applications: [shop as never] }), error: '' }
+    })
+    const textOf = (site?: string): string =>
+      screenOf(sites, { site, page: 'Overview', offset: 0 }, { columns: 100, rows: 25 })
+        .lines.map((line) => plainLine(line, Infinity))
+        .join('\n')
+    expect(textOf()).toMatch(
+      /running +3\/3 +shop 2\.4 +All.*\n.*upgrading +3\/3 +shop 2\.4 \(2\.5: upgrading\)/,
+    )
+    expect(textOf('running')).toMatch(/Applications +shop 2\.4/)
+  })
+
   it('has the worst site first, and an unreachable site is not as good as it was last seen', () => {
     const good = viewOf(siteFixture(3))
     const sites = [

@@ -1,68 +1,58 @@
-// Proves with real Helm and pods what application.lab.ts has no time for: a power cut during `helm upgrade`, a stick with
-// a release and an OS image, and a removal. Needs root.
-import assert from 'node:assert/strict'
-import { mkdirSync, renameSync, rmSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { appPaths } from '../../src/apps/places.ts'
-import { isFinal } from '../../src/apps/record.ts'
-import type { Lab } from '../../src/lab/lab.ts'
-import {
-  checkHello,
-  folderOf,
-  helloUntil,
-  hostsOn,
-  printsSoon,
-  succeed,
-  writeHello,
-} from './application/hello.ts'
+// Proves on a small site, with real Helm and pods, what application.lab.ts has no time for. Needs root.
+//
+//   MUSTER_TEST_NODES=1 MUSTER_TEST_KEEP=hello npm run test:lab -- test/lab/app-faults.lab.ts -t 'ISO|channel'
+import { afterAll, beforeAll, it } from 'vitest'
+import { type Lab, openLab } from '../../src/lab/lab.ts'
+import { labHome } from '../../src/lab/state.ts'
+import { reapAfterThisProcess } from '../support/reaper.ts'
+import { realK3s } from '../support/site.ts'
+import * as faults from './application/fault-steps.ts'
+import { createHelloSite } from './application/hello.ts'
+import { adoptDatabase, supplyImagesAlone } from './application/other-apps.ts'
 import { installFromMedia } from './application/release-steps.ts'
-import { shopScenario } from './application/scenario.ts'
-import { imageIn, rolloutUntil } from './support/rollout.ts'
 
-async function cutDuringHelm(lab: Lab): Promise<void> {
-  writeHello(lab, '2.0.0', '/busybox sleep 20; exec /busybox httpd -f -h /www')
-  await succeed(lab, 'muster app build hello; muster app apply out/hello-2.0.0.app --no-wait')
-  await printsSoon(lab, 'helm history web -n hello --max 1', /pending-upgrade/)
-  const { name } = hostsOn(lab).find((host) => lab.log(host.name).includes('accepted hello 2.0.0'))!
-  await lab.cutPower(name)
-  await lab.start(name)
-  const { step, message } = await helloUntil(lab, (item) => isFinal(item.step))
-  assert.equal(step, 'running', message)
-  await checkHello(lab, '2.0.0')
-}
+const nodes = Number(process.env['MUSTER_TEST_NODES'] ?? 2)
+const kept = process.env['MUSTER_TEST_KEEP']
+let lab: Lab
+let dismiss = (): void => undefined
 
-/** The release and the reboots must wait for each other. */
-async function plugStick(lab: Lab): Promise<void> {
-  writeHello(lab, '3.0.0')
-  await succeed(lab, 'muster app build hello; mkdir stick; muster rollout status -o json >rollout.json')
-  await succeed(lab, `muster stick stick --app out/hello-3.0.0.app --image ${imageIn(folderOf(lab), '9')}`)
-  const port = join(hostsOn(lab)[0]!.root, appPaths.stick)
-  mkdirSync(dirname(port), { recursive: true })
-  renameSync(join(folderOf(lab), 'stick'), port)
-  await printsSoon(lab, 'muster events', /accepted hello 3\.0\.0\. The site has accepted OS image 9/)
-  rmSync(port, { recursive: true })
-  await rolloutUntil(
-    lab,
-    'the image is rolled out',
-    600,
-    ({ state, image }) => state === 'done' && image?.version === '9',
-  )
-  await checkHello(lab, '3.0.0')
-}
-
-async function removeAndApply(lab: Lab): Promise<void> {
-  assert.match(await succeed(lab, 'muster app remove hello'), /the volume claims notes/)
-  assert.equal(
-    await succeed(lab, 'kubectl -n hello get deploy,ds,pvc -o name'),
-    'persistentvolumeclaim/notes\n',
-  )
-  await succeed(lab, 'muster app apply out/hello-1.0.0.app')
-  await checkHello(lab, '1.0.0')
-}
-
-shopScenario('app-faults', {
-  bootstrap: installFromMedia,
-  'a power cut during helm upgrade': cutDuringHelm,
-  'a stick with a release and an OS image': plugStick,
-  'app remove, and a new installation': removeAndApply,
+beforeAll(async () => {
+  if (kept !== undefined && labHome.load(kept) !== undefined) return void (lab = openLab(kept))
+  if (kept === undefined) dismiss = reapAfterThisProcess(labHome.directoryOf('app-faults'))
+  lab = await createHelloSite(kept ?? 'app-faults', nodes, realK3s, '  backup: {directory: /offsite}\n')
+  faults.shareOffsite(lab)
 })
+
+afterAll(async () => {
+  if (kept === undefined) await lab?.down()
+  dismiss()
+})
+
+const steps: Record<string, (lab: Lab) => Promise<void>> = {
+  'comes with the ISO': installFromMedia,
+  'may have images alone': supplyImagesAlone,
+  'adopts a StatefulSet, and rolls it back': adoptDatabase,
+  'survives a power cut during helm upgrade': faults.cutDuringHelm,
+  'is refused by a disk that is too small': faults.shrinkDisk,
+  'follows a channel': faults.followChannel,
+  'comes on a stick with an OS image': faults.plugStick,
+  'changes during a rollout': faults.applyDuringRollout,
+  ...(nodes > 1 && {
+    'changes while its volume moves': faults.applyDuringMove,
+    'reaches a node that was off': faults.applyWithoutWorker,
+  }),
+  'keeps its volume through a removal': faults.removeAndApply,
+  'gets its data back after a migration': faults.undoMigration,
+  'is restored on new machines': faults.restoreOnNewMachines,
+}
+
+let unfinished = ''
+for (const [title, checkStep] of Object.entries(steps))
+  it(`an application ${title}`, async (context) => {
+    context.skip(unfinished !== '', `"${unfinished}" failed before`)
+    unfinished = title
+    const startedAt = performance.now()
+    await checkStep(lab)
+    process.stdout.write(`${((performance.now() - startedAt) / 1_000).toFixed(0).padStart(5)} s  ${title}\n`)
+    unfinished = ''
+  })

@@ -60,6 +60,9 @@ export function appPortsOf(
       apply: nothing,
       disown: nothing,
       unstick: nothing,
+      async unblockHelm(_, part) {
+        for (const each of cluster().helm[part] ?? []) if (each.status === 'pending') each.status = 'failed'
+      },
       setTaint: nothing,
       protectClaims: async () => ({ claims: 'db' in cluster().helm ? ['data'] : [], hasOwners: false }),
       health: async () => ({
@@ -74,7 +77,7 @@ export function appPortsOf(
       pinned: async () => new Map(pinned),
       import: async (images) =>
         images.forEach(({ manifest }, name) => pinned.set(name, `sha256:${manifest.sha256}`)),
-      unpin: async (name) => void pinned.delete(name),
+      remove: async (names) => names.forEach((name) => pinned.delete(name)),
       pathOf: () => '',
     },
     openChannel: () => Promise.reject(new Error('there is no registry')),

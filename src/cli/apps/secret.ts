@@ -27,7 +27,11 @@ export async function editSecret(invocation: Invocation): Promise<void> {
   })
   for (const [each, data] of Object.entries(secrets))
     terminal.stdout.write(`${each}: ${Object.keys(data).join(', ')}\n`)
-  if (name !== undefined)
+  if (flags.isSet('delete'))
+    terminal.stderr.write(
+      `The site keeps its copy, which a rollback may need, until you run \`kubectl delete secret ${name}\` in its namespace.\n`,
+    )
+  else if (name !== undefined)
     terminal.stderr.write('The site gets this with the next `muster app apply` or stick.\n')
 }
 

@@ -73,7 +73,7 @@ parts. If they do not become healthy, the site rolls back. Interrupting the comm
   {
     path: ['app', 'diff'],
     summary: 'Check a release against the site, and show what it would change',
-    description: 'Uploads the release to a server, which keeps it for an hour.',
+    description: 'Uploads the release to a node, which keeps it for an hour.',
     positionals: [{ name: 'RELEASE' }],
     flags: { ...settingFlags, ...signingFlags, ...outputFlag, ...agentFlags },
     subject: 'agent',
@@ -83,6 +83,7 @@ parts. If they do not become healthy, the site rolls back. Interrupting the comm
   {
     path: ['app', 'rollback'],
     summary: 'Go back to the previous release and values, but not to the previous data',
+    description: 'Repeating it changes nothing. For any other version, use `muster app apply`.',
     positionals: [{ name: 'NAME' }],
     flags: changeFlags,
     subject: 'agent',

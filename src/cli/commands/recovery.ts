@@ -45,6 +45,7 @@ it. Volumes whose data is gone then come back from their own backups.`,
         lost: lostOf(invocation),
         backupKey: invocation.flags.text('backup-key'),
         credentials: credentialsOf(invocation),
+        releases: invocation.site?.path('output'),
         rekey: invocation.flags.isSet('rekey'),
       }
       const [path = ''] = invocation.words

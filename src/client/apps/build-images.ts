@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import type { AppBlob, AppImage, PlatformImage } from '../../apps/release.ts'
+import { type AppBlob, type AppImage, megabytes, type PlatformImage } from '../../apps/release.ts'
 import type { ImageFile } from '../../config/app-file.ts'
 import { fieldsOf, itemsOf, parseJson } from '../../core/model/json.ts'
 import { streamContent } from '../../os/image/root/content.ts'
@@ -16,7 +16,9 @@ import { isFile } from '../../system/files.ts'
 import type { FileRange } from '../../system/tar-index.ts'
 import { addBytes, type Build, cannotBuild } from './build-context.ts'
 
-/** Collects container images. One from a registry keeps its digest, unless it is stored uncompressed. */
+const largeLayerBytes = 100e6
+
+/** Collects container images. Pods name one from a registry by its digest there, even if it is stored uncompressed. */
 export class ImageCollector {
   readonly #build: Build
   /** Images often share layers. */
@@ -33,7 +35,12 @@ export class ImageCollector {
     const platforms: Record<string, PlatformImage> = {}
     let upstream: string | undefined
     for (const architecture of architectures) {
-      say(`${archive === undefined ? 'pulling' : 'reading'} ${name} for ${architecture}`)
+      const how = uncompressed ? ', uncompressed' : ''
+      say(
+        archive === undefined
+          ? `pulling ${name} for ${architecture}${how}`
+          : `reading ${name} for ${architecture}`,
+      )
       using directory = scratchDirectory(join(scratch, 'layers-'))
       const spool = new Spool(directory.path)
       try {
@@ -47,7 +54,7 @@ export class ImageCollector {
     return {
       name,
       platforms,
-      digest: upstream === undefined || uncompressed ? digestOfAll(platforms) : upstream,
+      digest: upstream ?? digestOfAll(platforms),
     }
   }
 
@@ -77,6 +84,11 @@ export class ImageCollector {
         ),
         digest,
       ]
+    const largest = Math.max(...manifest.layers.map(({ size }) => size))
+    if (largest > largeLayerBytes)
+      say(
+        `  a layer of ${megabytes(largest)} travels whole when it changes. If you build this image, mark it \`uncompressed\``,
+      )
     const blobs: AppBlob[] = []
     for (const each of [manifest.config, ...manifest.layers]) {
       if (!this.#pulled.has(each.digest))

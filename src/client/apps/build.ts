@@ -3,7 +3,8 @@ import { createReadStream } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { HelmProgram } from '../../apps/helm.ts'
-import { containersOf, isTest, likelyImages, qualified, type Rendered } from '../../apps/objects.ts'
+import { qualified, repositoryOf } from '../../apps/image-names.ts'
+import { containersOf, isTest, likelyImages, type Rendered } from '../../apps/objects.ts'
 import { packOf, streamPack, writeStream } from '../../apps/pack.ts'
 import { postRender } from '../../apps/post-render.ts'
 import { pushRelease } from '../../apps/registry.ts'
@@ -136,18 +137,29 @@ async function draftOf(
         `warning: anyone who has the release can read the Secrets in its manifests: see \`muster app secret\``,
       )
   }
-  const images = imagesOf(file, objects, build)
+  const images = imagesOf(file, objects, build).map((image) => ({
+    uncompressed: isOwnImage(image.name, index),
+    ...image,
+  }))
   postRender(objects, { namespace, images: images.map((each) => ({ ...each, digest: '' })), isTested: true })
   for (const [architecture, path] of programs?.linux ?? [])
     helm[architecture] = await store.addBlob(createReadStream(path, { highWaterMark: 4 * 2 ** 20 }))
   return { index, images }
 }
 
+/** An image that is named or tagged after the application is expected to change with every release. */
+function isOwnImage(image: string, { name, version }: AppIndex): boolean {
+  const tag = image.slice(repositoryOf(image).length + 1).replace(/@.*/, '')
+  return (
+    new RegExp(`/(.*[/_-])?${name}([/_-]|$)`).test(repositoryOf(image)) ||
+    [version, `v${version}`].includes(tag)
+  )
+}
+
 /** An entry without a tag describes every tag of its repository that a pod uses. */
 function imagesOf(file: AppFile, objects: readonly Rendered[], { say }: Build): readonly ImageFile[] {
   const found = objects.flatMap(containersOf).map(({ image }) => qualified(image))
   const images = new Map<string, ImageFile>(found.map((name) => [name, { name }]))
-  const repositoryOf = (name: string): string => name.replace(/[:@][^/]*$/, '')
   for (const entry of file.images.map((each) => (typeof each === 'string' ? { name: each } : each))) {
     const full = qualified(entry.name)
     const used =

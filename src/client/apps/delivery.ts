@@ -25,7 +25,6 @@ const pollMsDefault = 300_000
 export interface Delivery extends OpenPack {
   readonly release: AppRelease
   readonly action: Extract<AppAction, { kind: 'apply' }>
-  readonly secretsKey: string
 }
 
 /** Opens a file or `oci:…`, and checks who has signed it. Throws ERR_APP_RELEASE, ERR_USAGE, ERR_REGISTRY_*. */
@@ -50,8 +49,16 @@ export async function openDelivery(source: string, options: AppOptions): Promise
     return {
       ...pack,
       release,
-      secretsKey,
-      action: { kind: 'apply', release: release.id, values, secrets, delegation, mayDowngrade: true },
+      action: {
+        kind: 'apply',
+        release: release.id,
+        values,
+        secrets,
+        secretsKey,
+        keepsValues: settings.secrets === undefined,
+        delegation,
+        mayDowngrade: true,
+      },
     }
   } catch (error) {
     await pack[Symbol.asyncDispose]()
@@ -59,13 +66,9 @@ export async function openDelivery(source: string, options: AppOptions): Promise
   }
 }
 
-export function signAppRequest(
-  { privateKeyText }: OperatorKey,
-  request: AppRequest,
-  secretsKey = '',
-): SignedAppRequest {
+export function signAppRequest({ privateKeyText }: OperatorKey, request: AppRequest): SignedAppRequest {
   const { signer, signature } = signRequest(privateKeyText, request, 'muster/app-request/1')
-  return { kind: 'request', request, signer, signature: Buffer.from(signature).toString('hex'), secretsKey }
+  return { kind: 'request', request, signer, signature: Buffer.from(signature).toString('hex') }
 }
 
 export function networkIdOf(token: string): string {
@@ -80,7 +83,7 @@ export interface MediaTerms extends Pick<AppRequest, 'networkId' | 'backsUp'> {
 
 /** A release with its signed request. That of an ISO loses to any other, and only it carries the key to the secrets. */
 export async function packForMedia(
-  { release, read, action, secretsKey }: Delivery,
+  { release, read, action }: Delivery,
   terms: MediaTerms,
 ): Promise<PackContent> {
   const { kind, key, networkId, backsUp, mayDowngrade } = terms
@@ -89,11 +92,11 @@ export async function packForMedia(
     name: release.name,
     serial: kind === 'iso' ? 0 : Date.now(),
     backsUp,
-    action: { ...action, mayDowngrade },
+    action: { ...action, mayDowngrade, secretsKey: kind === 'iso' ? action.secretsKey : '' },
   }
   return {
     ...(await packOf(release, read)),
-    head: { apps: [signAppRequest(key, request, kind === 'iso' ? secretsKey : '')], image: null },
+    head: { apps: [signAppRequest(key, request)], image: null },
   }
 }
 

@@ -4,6 +4,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { buffer, text } from 'node:stream/consumers'
 import { writeStream } from '../../apps/pack.ts'
 import { runProgram } from '../../components/app-tools.ts'
+import { compareVersions } from '../../core/model/version.ts'
 import { MusterError } from '../../errors/index.ts'
 import { architectureOf, linkageOf } from '../../os/image/elf.ts'
 import { streamContent } from '../../os/image/root/content.ts'
@@ -17,7 +18,7 @@ import { indexTar } from '../../system/tar-index.ts'
 import { connectionFault } from '../../system/tunnel.ts'
 import type { Build } from './build-context.ts'
 
-/** For a computer that has no Helm 4. */
+/** The oldest that muster is tested with. A computer without such a Helm downloads it. */
 const defaultVersion = 'v4.2.0'
 
 /** $MUSTER_HELM_RELEASES names a mirror with the same files. */
@@ -49,7 +50,7 @@ export async function helmPrograms(given: readonly string[], build: Build): Prom
     const isUsable =
       version === undefined
         ? architecture !== undefined && (process.platform !== 'linux' || architecture !== ownArchitecture)
-        : version.startsWith('v4.')
+        : version.startsWith('v4.') && compareVersions(version, defaultVersion) >= 0
     if (!isUsable && given.length > 0)
       throw new MusterError('ERR_APP_HELM', { detail: `${path} is ${version ?? 'no such program'}` })
     if (isUsable && version !== undefined) own ??= { path, version }

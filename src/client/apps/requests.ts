@@ -1,9 +1,11 @@
+import { join } from 'node:path'
 import type { AppDiff, AppItem, AppList, AppRequestBody } from '../../api/app-resources.ts'
 import { callRoute, streamRoute } from '../../api/call.ts'
 import { isChanging, isFinal } from '../../apps/record.ts'
 import { megabytes, refused } from '../../apps/release.ts'
 import type { AppAction } from '../../apps/request.ts'
 import { hasCode, MusterError, usage } from '../../errors/index.ts'
+import { namesIn } from '../../system/files.ts'
 import { didYouMean } from '../input.ts'
 import { sendChunks } from '../rollout/upload.ts'
 import { requireOperator, type Session } from '../session.ts'
@@ -13,6 +15,7 @@ import { type Delivery, openDelivery, signAppRequest } from './delivery.ts'
 const pollMs = 500
 /** How long no server may respond. Another one takes over within this time, and a rebooting node is back. */
 const outageMs = 300_000
+const submitTriesMax = 5
 const renderMs = 600_000
 /** Thousands of years ahead. After the highest serial, the application could never change again. */
 const serialMax = 2 ** 48
@@ -21,7 +24,6 @@ type Sign = (
   name: string,
   action: AppAction,
   after: AppItem | undefined,
-  secretsKey?: string,
 ) => { readonly serial: number; readonly body: AppRequestBody }
 
 export function listApps(session: Session): Promise<AppList> {
@@ -32,21 +34,21 @@ export function listApps(session: Session): Promise<AppList> {
 
 export async function applyApp(session: Session, source: string, options: AppOptions): Promise<AppItem> {
   await using delivery = await openDelivery(source, options)
-  const { release, action, secretsKey } = delivery
+  const { release, action } = delivery
   const sign = await signerOf(session, options)
   await upload(session, delivery)
   const current = await untilIdle(session, release.name, options)
   if (current?.channel && !action.delegation?.channel)
     session.warn('channel-ended', `${release.name} stops following ${current.channel}`)
-  return await submit(session, release.name, sign(release.name, action, current, secretsKey), options)
+  return await submit(session, release.name, sign(release.name, action, current), options)
 }
 
 export async function diffApp(session: Session, source: string, options: AppOptions): Promise<AppDiff> {
   await using delivery = await openDelivery(source, options)
-  const { release, action, secretsKey } = delivery
+  const { release, action } = delivery
   const sign = await signerOf(session, options)
   await upload(session, delivery)
-  const { body } = sign(release.name, action, await untilIdle(session, release.name, options), secretsKey)
+  const { body } = sign(release.name, action, await untilIdle(session, release.name, options))
   return await callRoute(session.socket, 'POST /v1/apps/diff', body, {
     signal: session.signal,
     timeoutMs: renderMs,
@@ -60,6 +62,13 @@ export async function rollBackApp(
 ): Promise<AppItem> {
   const sign = await signerOf(session, options)
   const current = await existing(session, name, options)
+  if (current.isRollback && current.step !== 'failed') {
+    session.emit({
+      type: 'app-progress',
+      message: `${name} is already rolled back to ${current.wanted?.version}. For another version, use \`muster app apply\``,
+    })
+    return outcomeOf(session, current, options)
+  }
   if (current.previous === null) throw refused(`${name} has no previous release`)
   const restores = current.notes.filter((note) => note.includes('volume restore'))
   session.warn(
@@ -85,6 +94,21 @@ export async function removeApp(session: Session, name: string, options: AppChan
     : submit(session, name, sign(name, { kind: 'remove' }, current), options)
 }
 
+/** Uploads those releases in a directory that a restored site names: a backup contains none. */
+export async function supplyReleases(session: Session, directory: string): Promise<void> {
+  const files = (await namesIn(directory)).filter((name) => name.endsWith('.app'))
+  if (files.length === 0 || !((await session.call('GET /v1/rollout')).level >= 4)) return
+  await follow(session, '', {}, () => true)
+  const needed = (await listApps(session)).items.flatMap(({ running, previous }) => [
+    running?.release,
+    previous?.release,
+  ])
+  for (const file of files) {
+    await using delivery = await openDelivery(join(directory, file), {}).catch(() => undefined)
+    if (delivery && needed.includes(delivery.release.id)) await upload(session, delivery)
+  }
+}
+
 export function unknownApp(name: string, { items }: AppList): MusterError {
   return usage(
     `the site has no application '${name}'${didYouMean(
@@ -108,15 +132,13 @@ async function signerOf(session: Session, { backup: backsUp = true }: AppChangeO
   if (generation < 0) throw new MusterError('ERR_NOT_READY', { detail: 'There is no cluster yet.' })
   if (!(level >= 4)) throw refused('applications need muster 0.4.0 on every node')
   const key = await file.open(operators)
-  return (name, action, after, secretsKey) => {
+  return (name, action, after) => {
     const serial = Math.max(Date.now(), (after?.serial ?? 0) + 1)
     if (!(serial < serialMax)) throw refused('the node reports an implausible serial')
     return {
       serial,
       body: {
-        submission: JSON.stringify(
-          signAppRequest(key, { networkId, name, serial, backsUp, action }, secretsKey),
-        ),
+        submission: JSON.stringify(signAppRequest(key, { networkId, name, serial, backsUp, action })),
       },
     }
   }
@@ -148,14 +170,15 @@ async function upload(session: Session, { release: { id, name, version }, read }
 async function submit(
   session: Session,
   name: string,
-  { serial, body }: ReturnType<Sign>,
+  request: ReturnType<Sign>,
   options: AppChangeOptions,
 ): Promise<AppItem> {
-  const { items } = await callRoute(session.socket, 'POST /v1/apps', body, {
-    signal: session.signal,
-    timeoutMs: 60_000,
-  })
-  if (options.wait === false) return items[0]!
+  return outcomeOf(session, await handIn(session, name, request, options), options)
+}
+
+async function outcomeOf(session: Session, accepted: AppItem, options: AppChangeOptions): Promise<AppItem> {
+  const { name, serial } = accepted
+  if (options.wait === false) return accepted
   const item = await follow(session, name, options, (each) => each?.serial !== serial || isFinal(each.step))
   if (item?.serial !== serial) throw refused('another request or a restore has replaced it')
   if (item.step === 'failed')
@@ -166,13 +189,32 @@ async function submit(
   return item
 }
 
+/** Retries while servers change over. A request whose response was lost may have been accepted. */
+async function handIn(
+  session: Session,
+  name: string,
+  { serial, body }: ReturnType<Sign>,
+  options: AppChangeOptions,
+): Promise<AppItem> {
+  const { socket, signal } = session
+  for (let tries = 1; ; tries++) {
+    try {
+      return (await callRoute(socket, 'POST /v1/apps', body, { signal, timeoutMs: 60_000 })).items[0]!
+    } catch (error) {
+      if (tries === submitTriesMax || !hasCode(error, 'ERR_NOT_READY', 'ERR_APP_BUSY')) throw error
+    }
+    await session.sleep(tries * pollMs)
+    const item = await follow(session, name, options, (each) => each?.serial === serial || isIdle(each))
+    if (item?.serial === serial) return item
+  }
+}
+
+function isIdle(item: AppItem | undefined): boolean {
+  return item === undefined || !isChanging(item.step)
+}
+
 function untilIdle(session: Session, name: string, options: AppChangeOptions): Promise<AppItem | undefined> {
-  return follow(
-    session,
-    name,
-    options,
-    (item) => item === undefined || !(isChanging(item.step) || item.step === 'backing-up'),
-  )
+  return follow(session, name, options, isIdle)
 }
 
 /** Reports each step until `isDone`. Throws ERR_TIMEOUT. */
@@ -185,7 +227,8 @@ async function follow(
   const startedAt = performance.now()
   let [answeredAt, last] = [startedAt, '']
   for (; ; await session.sleep(pollMs)) {
-    const list = await listApps(session).catch((): undefined => void session.signal.throwIfAborted())
+    const list = await listApps(session).catch(() => undefined)
+    session.signal.throwIfAborted()
     const item = list?.items.find((each) => each.name === name)
     const [now, isCurrent] = [performance.now(), list?.source === 'cluster']
     if (isCurrent && isDone(item)) return item

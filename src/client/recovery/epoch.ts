@@ -246,6 +246,8 @@ async function followWithVolumes(
   const result = await followRestore(session, begun, options)
   const lost = (options.lost ?? []).flatMap((word) => matching(word, begun.items).map(({ name }) => name))
   await recoverVolumes(session, lost, options)
+  if (options.releases !== undefined)
+    await (await import('../apps/requests.ts')).supplyReleases(session, options.releases)
   return result
 }
 

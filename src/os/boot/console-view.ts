@@ -167,7 +167,7 @@ function agentLines(agent: StatusResource | undefined, isBrief = false): readonl
     ...(isBrief ? [] : field('cluster', `${cluster}; ${members.alive} of ${members.known} nodes online`)),
     ...(isBehind(rollout) ? field('rollout', ownRolloutText(rollout)) : []),
     ...field('USB stick', conditionText(agent, 'UsbStick')),
-    ...field('apps', conditionText(agent, 'ApplicationsCurrent')).slice(0, 3),
+    ...field('apps', isBrief ? '' : conditionText(agent, 'ApplicationsCurrent')).slice(0, 3),
     ...(wait === undefined
       ? field('waits for', isBrief ? '' : 'nothing')
       : field('waits for', `${waitingLabel(wait)} ${wait.have}/${wait.need}: ${wait.message}`)),

@@ -13,15 +13,18 @@ import { Lease } from '../../../src/agent/features/apps/lease.ts'
 import type { Situation } from '../../../src/agent/features/apps/situation.ts'
 import { Wakeup } from '../../../src/agent/runtime/controller.ts'
 import { admit } from '../../../src/apps/admit.ts'
+import { parseObjects } from '../../../src/apps/objects.ts'
 import { type AppRecord, isFinal } from '../../../src/apps/record.ts'
 import type { AppRelease } from '../../../src/apps/release.ts'
-import type { AppAction, SiteValues } from '../../../src/apps/request.ts'
+import type { AppAction } from '../../../src/apps/request.ts'
 import { newSecretsKey, sealSecrets } from '../../../src/apps/secrets.ts'
+import { MusterError } from '../../../src/errors/index.ts'
 import { aborted } from '../../../src/system/time.ts'
 import { runControllers, silent } from '../../support/controllers.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 
 const secretsKey = await newSecretsKey()
+const installed = '{ kind: Service, metadata: { name: web } }'
 const node = { id: 'a', name: 'a', architecture: 'amd64', isServer: true, runsPods: true }
 
 class Site {
@@ -38,7 +41,12 @@ class Site {
     window: null,
   }
   lacking: readonly Lacking[] = []
-  backUp: ApplierInit['backUp'] = async () => [{ claim: 'shop/data', takenAt: 0 }]
+  volumeOperation: string | undefined
+  /** The step of the record in each backup of etcd. */
+  readonly backups: string[] = []
+  /** Until then, Helm's upgrades and rollbacks fail. */
+  webhookStartsAt = 0
+  backUp: ApplierInit['backUpVolumes'] = async () => [{ claim: 'shop/data', takenAt: 0 }]
   #now = 0
 
   get record(): AppRecord {
@@ -48,7 +56,7 @@ class Site {
   request(
     version: string | null,
     change: Partial<AppRelease> = {},
-    settings: Partial<SiteValues> = {},
+    settings: Partial<Extract<AppAction, { kind: 'apply' }>> = {},
   ): this {
     const release = version === null ? undefined : { ...indexOf(version), id: version, signer: '', ...change }
     const action: AppAction = release
@@ -59,6 +67,8 @@ class Site {
           secrets: '',
           delegation: null,
           mayDowngrade: true,
+          keepsValues: false,
+          secretsKey,
           ...settings,
         }
       : { kind: 'remove' }
@@ -71,21 +81,20 @@ class Site {
     }
     if (release) this.releases.set(release.id, release)
     this.cluster.records['shop'] = {
-      value: admit(
-        { kind: 'request', request, signer: 'key', signature: '', secretsKey },
-        release,
-        authority,
-      ),
+      value: admit({ kind: 'request', request, signer: 'key', signature: '' }, release, authority),
       version: `${request.serial}`,
     }
     return this
   }
 
   /** Runs a new server for a while. Returns whether it lost power, at this access to the cluster. */
-  async serve(self = 'a', cutAt = Infinity): Promise<boolean> {
+  async serve(self = 'a', cutAt = Infinity, minutes = 2): Promise<boolean> {
     let accesses = 0
     const power = new AbortController()
-    const reach = (): AppCluster | undefined => (++accesses >= cutAt ? void power.abort() : this.cluster)
+    const reach = (): AppCluster | undefined => {
+      if (++accesses >= cutAt) power.abort()
+      return power.signal.aborted ? undefined : this.cluster
+    }
     const ports = appPortsOf(reach, new Map())
     const pause = async (ms: number): Promise<void> => void (this.#now += ms)
     const index = async (id: string): Promise<AppRelease> => this.releases.get(id)!
@@ -101,7 +110,17 @@ class Site {
       facts: { arch: 'x64' } as never,
       lease: new Lease(init),
       situation: () => this.situation,
-      backUp: this.backUp,
+      backUpVolumes: this.backUp,
+      backUpEtcd: async () => this.backups.push(this.record.step),
+      volumeOperation: async () => this.volumeOperation,
+      helm: (...terms) => {
+        const fail = (): Promise<never> => Promise.reject(new Error('failed calling webhook'))
+        return {
+          ...ports.helm(...terms),
+          manifest: async () => parseObjects(installed),
+          ...(this.#now < this.webhookStartsAt && { upgrade: fail, rollback: fail }),
+        }
+      },
       library: { index, get: index, verify: async () => undefined, pathOf: () => '' },
       coordinator: {
         records: [this.record],
@@ -112,7 +131,10 @@ class Site {
         lacking: () => this.lacking,
       },
     })
-    for (let passes = 0; passes < 20 && !isFinal(this.record.step) && !power.signal.aborted; passes++) {
+    for (
+      const end = this.#now + 60_000 * minutes;
+      this.#now < end && !isFinal(this.record.step) && !power.signal.aborted;
+    ) {
       await applier.reconcile({ progress: () => undefined, pause })
       await pause(3_000)
     }
@@ -170,7 +192,9 @@ it('says which pod failed, without the secret, and restores the previous secrets
   expect(site.record.message).toMatch(
     /^shop 2-broken failed: pod web-0: its probe printed \[secret\];.* Rolled back to 1\.$/,
   )
-  expect(site.record.notes).toEqual([expect.stringContaining('muster volume restore shop/data --at 1970')])
+  expect(site.record.restoreHints).toEqual([
+    expect.stringContaining('muster volume restore shop/data --at 1970'),
+  ])
   expect(site.cluster.secrets).toEqual({ db: { password: btoa('first') } })
 })
 
@@ -208,6 +232,7 @@ it.each<[RegExp, (site: Site) => unknown]>([
     (site) => (site.situation = { ...site.situation, operators: [] }),
   ],
   [/^spreading .*a \(10 %\)/, (site) => (site.lacking = [{ name: 'a', detail: '10 %', isFull: false }])],
+  [/^waiting .*the move of data/, (site) => (site.volumeOperation = 'the move of data')],
   [/^waiting .*b to reboot/, (site) => (site.situation = { ...site.situation, rebooting: ['b'] })],
 ])('changes nothing: %s', async (status, arrange) => {
   const site = (await running()).request('2')
@@ -215,6 +240,69 @@ it.each<[RegExp, (site: Site) => unknown]>([
   await site.serve()
   expect(`${site.record.step} ${site.record.message}`).toMatch(status)
   expect(partsOf(site.cluster)).toBe(old)
+})
+
+it.each<[RegExp, (site: Site) => unknown]>([
+  [/^running/, (site) => (site.situation = { ...site.situation, rebooting: ['b'] })],
+  [
+    /^failed .*not reached a \(10 %\)/,
+    (site) => (site.lacking = [{ name: 'a', detail: '10 %', isFull: false }]),
+  ],
+  [
+    /^failed .*--no-backup/,
+    (site) => (site.backUp = () => Promise.reject(new MusterError('ERR_NOT_READY', { detail: '' }))),
+  ],
+  [/^running $/, (site) => (site.webhookStartsAt = 180_000)],
+  [/^failed .*webhook. Rolled back to 1\.$/, (site) => (site.webhookStartsAt = 480_000)],
+])('is patient, but does not wait forever: %s', async (status, arrange) => {
+  const site = (await running()).request('2')
+  arrange(site)
+  await site.serve('a', Infinity, 61)
+  expect(`${site.record.step} ${site.record.message}`).toMatch(status)
+})
+
+it('backs up every namespace with volumes before a change, and etcd also after it', async () => {
+  const site = await running()
+  site.backUp = async (namespace) => [{ claim: `${namespace}/data`, takenAt: 0 }]
+  await site
+    .request('2', {}, { values: { db: '{ kind: Database, metadata: { name: a, namespace: other } }' } })
+    .serve()
+  expect(site.record.restoreHints.join()).toMatch(/shop\/data.*other\/data/)
+  expect(site.backups).toEqual(['running', 'backing-up', 'running'])
+})
+
+it('rolls back a change that a restored backup has caught halfway', async () => {
+  for (let cutAt = 1; ; cutAt++) {
+    const site = (await running()).request('2')
+    await site.serve('a', cutAt)
+    if (site.record.step === 'pruning') return
+    site.situation = { ...site.situation, history: 'restored' }
+    await site.serve('b')
+    expect([site.record.step, partsOf(site.cluster)], `cut at ${cutAt}`).toEqual(['failed', old])
+  }
+})
+
+it('does not uninstall a new part that may have adopted objects', async () => {
+  const site = await running()
+  await site.request('2-broken', { ...indexOf('2-broken', ['cache', 'db', 'web']), adopts: true }).serve()
+  expect(partsOf(site.cluster)).toBe(`cache 2-broken deployed, ${old}`)
+})
+
+it('refuses to move an object to another part, whose predecessor would prune it', async () => {
+  const site = await running()
+  const values = { front: installed }
+  await site.request('2', { ...indexOf('2', ['front']), adopts: true }, { values }).serve()
+  expect(site.record.message).toMatch(
+    /Service web cannot move from the part db to front.*Nothing was changed/,
+  )
+})
+
+it("keeps the site's values and secrets if a request is made without its folder, and survives a malformed key", async () => {
+  const site = new Site()
+  const settings = { values: { db: 'a: 1' }, secrets: await sealSecrets({ db: {} }, secretsKey) }
+  await site.request('1', {}, settings).serve()
+  await site.request('2', {}, { keepsValues: true, secretsKey: 'x' }).serve()
+  expect(site.record.running).toMatchObject({ version: '2', ...settings })
 })
 
 it('a server that is cut off stops Helm before another can start it', async () => {

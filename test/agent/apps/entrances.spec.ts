@@ -1,6 +1,14 @@
 // Proves what a site accepts from sticks, install media and channels, with real signatures and files.
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -17,6 +25,7 @@ import { Media } from '../../../src/agent/features/apps/media.ts'
 import { Memory } from '../../../src/agent/features/apps/memory.ts'
 import { openPackFiles, type PackContent, packOf, streamPack, writeStream } from '../../../src/apps/pack.ts'
 import { appPaths } from '../../../src/apps/places.ts'
+import type { AppRecord } from '../../../src/apps/record.ts'
 import { blobsOf, readRelease } from '../../../src/apps/release.ts'
 import { writeStick } from '../../../src/apps/stick-files.ts'
 import { AppStore } from '../../../src/apps/store.ts'
@@ -57,16 +66,18 @@ async function newSite() {
   const coordinator = new Coordinator({ ...base, library, lease: { isHeld: false }, exchange: {} as never })
   const release = (version: string, content?: Buffer, seed?: number) =>
     writeRelease(join(root, `${version}.app`), version, content, releaseKey(seed))
-  const readMedia = async (whileReading = (): void => undefined): Promise<string> => {
-    const media = new Media({
+  const newMedia = (whileReading?: () => void): Media =>
+    new Media({
       ...base,
       library,
       upgrade: async () => '',
       exchange: {
-        submit: (each, isDryRun = false) => coordinator.submit(each, isDryRun).finally(whileReading),
+        submit: (each, isDryRun) => coordinator.submit(each, isDryRun === true).finally(whileReading),
         list: () => coordinator.list(),
       },
     })
+  const readMedia = async (whileReading?: () => void): Promise<string> => {
+    const media = newMedia(whileReading)
     await media.reconcile(onePass)
     rmSync(stick, { recursive: true, force: true })
     for (const { value, version } of await coordinator.read())
@@ -82,8 +93,15 @@ async function newSite() {
     coordinator,
     release,
     readMedia,
+    newMedia,
+    record: () => cluster.records['shop']!.value,
+    /** Does to the record what the applier or a restore would. */
+    async edit(change: Partial<AppRecord>): Promise<void> {
+      for (const { value, version } of await coordinator.read())
+        await coordinator.write({ ...value, ...change }, version)
+    },
     wanted: () => cluster.records['shop']?.value.wanted?.version,
-    async signed(version: string, terms: Partial<MediaTerms> = {}): Promise<PackContent> {
+    signed: async (version: string, terms: Partial<MediaTerms> = {}): Promise<PackContent> => {
       // Serials are milliseconds.
       for (const before = Date.now(); Date.now() === before;);
       const delivery = await openDelivery(await release(version), { delegate: true })
@@ -96,11 +114,11 @@ async function newSite() {
         { kind: 'stick', key, networkId, backsUp: true, mayDowngrade: false, ...terms },
       )
     },
-    async bare(version: string, seed?: number): Promise<PackContent> {
+    bare: async (version: string, seed?: number): Promise<PackContent> => {
       const delivery = await openDelivery(await release(version, undefined, seed), {})
       return packOf(delivery.release, delivery.read)
     },
-    async plug(content: PackContent, whileReading?: () => void): Promise<string> {
+    plug: async (content: PackContent, whileReading?: () => void): Promise<string> => {
       mkdirSync(stick, { recursive: true })
       await writeStick(stick, content, signal, 500)
       return readMedia(whileReading)
@@ -146,6 +164,41 @@ it('install media counts only while the site has no record', async () => {
   }
 })
 
+it('install media is offered again until its application runs', async () => {
+  const site = await newSite()
+  const [media, path] = [site.newMedia(), join(site.root, appPaths.media)]
+  mkdirSync(join(site.root, appPaths.directory), { recursive: true })
+  await writeStream(path, streamPack(await site.signed('1', { kind: 'iso' })))
+  const after = async (seconds: number) => {
+    await site.clock.pass(1_000 * seconds)
+    await media.reconcile(onePass)
+    return [site.record().step, existsSync(path)]
+  }
+  await after(0)
+  await site.edit({ step: 'failed', hasBegun: true })
+  expect(await after(2)).toEqual(['failed', true])
+  expect(await after(30)).toEqual(['checking', true])
+  await site.edit({ step: 'running', running: site.record().wanted })
+  expect(await after(60)).toEqual(['running', false])
+})
+
+it.each(['signed', 'bare'] as const)(
+  'a %s stick works again only if its attempt has changed nothing',
+  async (kind) => {
+    const site = await newSite()
+    await site.plug(await site.signed('1'))
+    const [backup, stick] = [site.record(), await site[kind]('2')]
+    await site.plug(stick)
+    await site.edit({ step: 'failed', running: backup.running })
+    expect(await site.plug(stick)).toMatch(/accepted/)
+    await site.edit({ step: 'failed', running: backup.running, hasBegun: true })
+    expect(await site.plug(stick)).toMatch(/^Not applied/)
+    await site.memory.hear({ items: [], held: [], serials: { shop: site.record().serial } })
+    await site.edit(backup)
+    expect(await site.plug(stick)).toMatch(/^Not applied.*restore/)
+  },
+)
+
 it('a release key only raises the version, and only while its delegation stands', async () => {
   const { plug, signed, bare, memory, operators } = await newSite()
   expect(await plug(await bare('0.1.0'))).toMatch(/may not release shop/)
@@ -177,6 +230,10 @@ it('a channel is applied in the maintenance window, and never backwards', async 
   }
   expect(await after(59)).toMatch(/^1: .*opens at 01:00 UTC/)
   expect(await after(2)).toBe('2: The channel has 2.')
+  await site.edit({ step: 'failed' })
+  await channels.reconcile(onePass)
+  expect(site.record().step).toBe('checking')
+  await site.readMedia()
   digest = await site.release('1.5')
   expect(await after(6)).toMatch(/^2: .*not newer than 2/)
 })

@@ -325,3 +325,17 @@ it('a node whose pods have stopped working reboots only once they work again', a
   await rig.time.pass(30_000)
   expect(rig.restarts).toHaveLength(1)
 })
+
+it('a node does not reboot while an application is between two versions', async () => {
+  const rig = new Rig()
+  rig.changingApp = 'shop'
+  rig.want({ turn: 1 })
+  await rig.time.pass(120_000)
+  expect([rig.drained, rig.reports.at(-1)?.detail]).toEqual([
+    0,
+    'postponed: the application shop is being changed',
+  ])
+  rig.changingApp = undefined
+  await rig.time.pass(30_000)
+  expect(rig.restarts).toHaveLength(1)
+})

@@ -67,6 +67,7 @@ export class Rig implements Installations, ChunkExchange {
   /** The cluster has no backup from before the rollout yet. */
   isRolloutWaiting = false
   podFailure: string | undefined
+  changingApp: string | undefined
   drainMs = 3_000
   drained = 0
   stays = 0
@@ -90,6 +91,7 @@ export class Rig implements Installations, ChunkExchange {
       installations: this,
       chunks: this,
       backups: this,
+      changingApp: () => this.changingApp,
       pods: { watch: () => () => this.podFailure },
       distribution: { handOver: async () => void this.handOvers.push(this.restarts.length) },
       run,

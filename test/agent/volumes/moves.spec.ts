@@ -63,6 +63,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     cordoned: '',
     eviction: 201,
     journal: '',
+    changingApp: undefined as string | undefined,
     log: [] as string[],
   }
   const ask = async (_: unknown, { path, method }: KubeRequest) => {
@@ -103,6 +104,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     peers: peersOf(nodes, { banned: world.banned, ask: respond }),
     inventory: { known: volumes, current: async () => volumes },
     targets: () => [bucket],
+    changingApp: () => world.changingApp,
   } as never
   const credentials = { accessKeyId: '', secretAccessKey: '' }
   const propose = async (action: VolumeIntent['action'], choice: Partial<VolumeIntent> = {}) =>
@@ -279,6 +281,21 @@ it.each([
   })
   world.eviction = status
   await time.pass(ms)
+  expect(operation().phase).toBe('done')
+})
+
+it('ends no pod while an application is between two versions', async () => {
+  const { world, time, leave, operations, operation } = newSite(volumeOn(a))
+  world.changingApp = 'shop'
+  await leave()
+  void operations.reconcile()
+  await time.pass(30_000)
+  expect(operation()).toMatchObject({
+    phase: 'copy',
+    message: 'waiting for the change of the application shop',
+  })
+  world.changingApp = undefined
+  await time.pass(5_000)
   expect(operation().phase).toBe('done')
 })
 

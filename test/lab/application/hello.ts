@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { parseDocument } from 'yaml'
 import type { AppItem } from '../../../src/api/app-resources.ts'
@@ -12,17 +13,36 @@ import { operatorKeyOf } from '../../../src/lab/operator.ts'
 import { isAlive } from '../../../src/lab/processes.ts'
 import type { Finished } from '../../../src/lab/run.ts'
 import type { LabHost } from '../../../src/lab/state.ts'
+import { scratchDirectory } from '../../../src/system/disposable.ts'
 import { saveImage, webServer } from '../../support/container-image.ts'
 import { commandsOfPage } from '../../support/page-commands.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { provideHelm } from '../../support/tools.ts'
 import { eventually } from '../support/kubernetes.ts'
+import { imageIn } from '../support/rollout.ts'
+import { createVolumeSite } from '../support/volumes.ts'
 
 // The application of first-application.md, from the page's own files and commands, with a chart that has a volume. It
 // runs beside the shop, on hosts that reach no registry.
 
 const page = 'docs/getting-started/first-application.md'
 export const password = 'correct-horse-battery'
+
+export const ctrImages = 'k3s ctr --address /run/k3s/containerd/containerd.sock --namespace k8s.io images'
+
+/** Machines with real pods, and no shop. @param settings more lines below `muster:` */
+export async function createHelloSite(
+  name: string,
+  nodes: number,
+  k3s: string | undefined,
+  settings = '',
+): Promise<Lab> {
+  using images = scratchDirectory(join(tmpdir(), 'muster-hello-'))
+  return await createVolumeSite(name, nodes, k3s, settings, {
+    image: imageIn(images.path, '1'),
+    healthSeconds: 120 * timeFactor,
+  })
+}
 
 export function folderOf({ state }: Lab): string {
   return join(state.directory, 'folder')
@@ -104,7 +124,8 @@ export function writeHello(
   write(lab, 'hello/notes/Chart.yaml', '{ apiVersion: v2, name: notes, version: 1.0.0 }')
   write(lab, 'hello/notes/values.yaml', 'town: nowhere')
   write(lab, 'hello/notes/templates/all.yaml', readFileSync(new URL('notes.tpl', import.meta.url), 'utf8'))
-  write(lab, 'apps/hello/notes.yaml', 'town: Leeds')
+  const hasShop = readFileSync(join(lab.state.directory, 'config.yaml'), 'utf8').includes('shop.yaml')
+  write(lab, 'apps/hello/notes.yaml', `{ town: Leeds, besideShop: ${hasShop} }`)
   saveImage(join(folderOf(lab), 'hello/hello.tar'), 'example.com/hello:latest', {
     ...webServer(version),
     ...(start && { start }),
@@ -130,14 +151,14 @@ export function curlHello(lab: Lab): string {
   return `curl -sS --noproxy '*' --max-time ${10 * timeFactor} http://${address4Of(hostsOn(lab).at(-1)!.index)}:8090`
 }
 
-export async function printsSoon(lab: Lab, line: string, expected: RegExp): Promise<void> {
+export async function printsSoon(lab: Lab, line: string, expected: RegExp, host?: string): Promise<void> {
   let last = ''
   await eventually(
     lab,
     () => `${line} prints ${last}, not ${expected}`,
     120,
     async () => {
-      const { stdout, stderr } = await attempt(lab, line)
+      const { stdout, stderr } = await attempt(lab, line, host)
       last = stdout + stderr
       return expected.test(stdout) || undefined
     },

@@ -12,6 +12,7 @@ spec:
     metadata: { labels: { app: notes } }
     spec:
       terminationGracePeriodSeconds: 1
+      {{- if .Values.besideShop }}
       # Beside the shop's volumes, whose node no step gives up.
       affinity:
         podAffinity:
@@ -19,6 +20,7 @@ spec:
             - topologyKey: kubernetes.io/hostname
               namespaces: [default]
               labelSelector: { matchLabels: { app: ledger } }
+      {{- end }}
       containers:
         - name: notes
           image: example.com/notes:1

@@ -11,6 +11,7 @@ import {
   attempt,
   checkHello,
   createFolder,
+  ctrImages,
   curlHello,
   folderOf,
   follow,
@@ -100,9 +101,8 @@ export async function checkNewNode(lab: Lab): Promise<void> {
 
 /** After every node has lost the previous version's image. */
 export async function rollBack(lab: Lab): Promise<void> {
-  const images = 'k3s ctr --address /run/k3s/containerd/containerd.sock --namespace k8s.io images'
   for (const { name } of hostsOn(lab))
-    await succeed(lab, `${images} ls -q | grep example.com/hello | xargs ${images} rm`, name)
+    await succeed(lab, `${ctrImages} ls -q | grep example.com/hello | xargs ${ctrImages} rm`, name)
   await follow(lab, 'Go back')
   await checkHello(lab, '1.0.0')
 }

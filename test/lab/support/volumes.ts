@@ -12,6 +12,7 @@ export async function createVolumeSite(
   nodes: number,
   k3s: string | undefined,
   settings = '',
+  options: Partial<Parameters<typeof createLab>[0]> = {},
 ): Promise<Lab> {
   const { token, operatorKey } = newNetwork({ name: 'till' })
   const more = `  k3s: {disable: [metrics-server, traefik]}\n  volumes: {keep_free: 6}\n${settings}`
@@ -19,6 +20,7 @@ export async function createVolumeSite(
   await useRestic()
   await bundleCommand(program)
   const lab = await createLab({
+    ...options,
     name,
     nodes,
     config: labCloudConfig({

@@ -83,6 +83,16 @@ describe('the screen', () => {
     }
   })
 
+  it('shows the progress of a stick, and the applications', () => {
+    const conditions = [
+      { type: 'UsbStick', message: 'Copying shop 2: 40 %.' },
+      { type: 'ApplicationsCurrent', message: 'shop 1.' },
+    ] as unknown as StatusResource['conditions']
+    expect(consoleScreen({ ...view, agent: { ...status, conditions } }).join('\n')).toMatch(
+      /USB stick +Copying shop 2: 40 %\.\n *apps +shop 1\./,
+    )
+  })
+
   it('shows the dashboard below what the machine has to say, and keeps its hints', () => {
     const site = presentView(factsFixture(siteFixture(3, [2])))
     expect(consoleScreen({ ...view, site, agent: { ...status, waiting: [] } }).join('\n')).toMatch(

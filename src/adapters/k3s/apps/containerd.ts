@@ -4,6 +4,7 @@ import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
+import { namesInContainerd } from '../../../apps/image-names.ts'
 import type { ImageStore } from '../../../apps/ports.ts'
 import { type AppBlob, distinct, type PlatformImage } from '../../../apps/release.ts'
 import { exists } from '../../../system/files.ts'
@@ -21,6 +22,18 @@ export interface ContainerdInit {
   readonly socket: string
   /** containerd's root directory. */
   readonly directory: string
+  /** Undefined if the Kubernetes API does not respond. */
+  readonly imagesOfPods: (node: string) => Promise<readonly string[] | undefined>
+}
+
+interface Listed {
+  readonly name: string
+  readonly digest: string
+  readonly labels: string
+}
+
+function isPinned({ labels }: Listed): boolean {
+  return labels.includes(ownPin) && labels.includes(criPin)
 }
 
 export class Containerd implements ImageStore {
@@ -31,11 +44,7 @@ export class Containerd implements ImageStore {
   }
 
   async pinned(): Promise<ReadonlyMap<string, string>> {
-    if (!(await exists(this.#init.socket))) throw new Error('containerd is not running')
-    const rows = (await this.#images(['list']))
-      .split('\n')
-      .filter((row) => row.includes(ownPin) && row.includes(criPin))
-    return new Map(rows.map((row) => row.split(/\s+/)).map(([name = '', , digest = '']) => [name, digest]))
+    return new Map((await this.#list()).filter(isPinned).map(({ name, digest }) => [name, digest]))
   }
 
   async import(
@@ -43,23 +52,53 @@ export class Containerd implements ImageStore {
     pathOf: (blob: AppBlob) => string,
     signal: AbortSignal,
   ): Promise<void> {
-    await this.#images(
-      ['import', '-'],
-      AbortSignal.any([signal, AbortSignal.timeout(importMsMax)]),
-      ociArchive(images, pathOf),
+    // A tag may be about to move, so only a name with a digest can stand for its image.
+    const present = (await this.#list()).filter(
+      (each) => isPinned(each) && each.name.includes('@') && !images.has(each.name),
     )
+    const missing = new Map<string, PlatformImage>()
+    for (const [name, image] of images) {
+      const twin = present.find(({ digest }) => digest === `sha256:${image.manifest.sha256}`)
+      if (twin === undefined) missing.set(name, image)
+      else await this.#images(['tag', '--force', twin.name, name])
+    }
+    if (missing.size > 0)
+      await this.#images(
+        ['import', '-'],
+        AbortSignal.any([signal, AbortSignal.timeout(importMsMax)]),
+        ociArchive(missing, pathOf),
+      )
     // Last, so that a pin also proves that the image is unpacked.
     for (const name of images.keys())
       await this.#images(['label', name, `${criPin}pinned`, `${ownPin}pinned`])
   }
 
-  async unpin(name: string): Promise<void> {
-    const isOfK3s = (await this.#images(['list', `name=="${name}"`])).includes(k3sPin)
-    await this.#images(['label', name, ownPin, ...(isOfK3s ? [] : [criPin])])
+  /** The kubelet would collect them only when the disk is too full for the next release. */
+  async remove(names: readonly string[], node: string): Promise<void> {
+    const used = (await this.#init.imagesOfPods(node))?.flatMap(namesInContainerd)
+    if (used === undefined) return
+    const isUnused = ({ name, labels }: Listed): boolean =>
+      names.includes(name) && !used.includes(name) && !labels.includes(k3sPin)
+    const doomed = [...Map.groupBy(await this.#list(), ({ digest }) => digest).values()].flatMap((same) => {
+      // The CRI plugin adds each image's id as a name, which would keep its layers.
+      const isLast =
+        same.some(isUnused) && same.every((each) => isUnused(each) || each.name.startsWith('sha256:'))
+      return isLast ? same : same.filter(isUnused)
+    })
+    if (doomed.length > 0) await this.#images(['remove', '--sync', ...doomed.map(({ name }) => name)])
   }
 
   pathOf({ sha256 }: AppBlob): string {
     return join(this.#init.directory, 'io.containerd.content.v1.content/blobs/sha256', sha256)
+  }
+
+  async #list(): Promise<readonly Listed[]> {
+    if (!(await exists(this.#init.socket))) throw new Error('containerd is not running')
+    const [, ...rows] = (await this.#images(['list'])).trim().split('\n')
+    return rows.map((row) => {
+      const [name = '', , digest = '', ...rest] = row.split(/\s+/)
+      return { name, digest, labels: rest.join(' ') }
+    })
   }
 
   async #images(

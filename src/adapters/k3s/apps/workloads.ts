@@ -1,3 +1,4 @@
+import { gunzipSync, gzipSync } from 'node:zlib'
 import { type Rendered, titleOf, yamlOf } from '../../../apps/objects.ts'
 import type { Health, Workloads } from '../../../apps/ports.ts'
 import { keepAnnotation } from '../../../apps/post-render.ts'
@@ -13,11 +14,16 @@ const imagesTaint = { key: 'muster/awaiting-images', effect: 'NoSchedule' }
 const faultsMax = 2
 
 interface Claim {
-  readonly metadata: Pick<KubeObject['metadata'], 'name' | 'annotations'> & {
+  readonly metadata: Pick<KubeObject['metadata'], 'name' | 'namespace' | 'annotations'> & {
     readonly ownerReferences?: readonly ObjectName[]
   }
   readonly spec: { readonly volumeName?: string }
   readonly status: { readonly phase?: string }
+}
+
+/** The Secret in which Helm records a revision: JSON, gzipped, and twice in base64. */
+interface HelmRevision extends KubeObject {
+  readonly data: { readonly release: string }
 }
 
 function within(namespace: string | undefined, resource: string): string {
@@ -76,12 +82,13 @@ export class KubeWorkloads implements Workloads {
       })
   }
 
-  async protectClaims(namespace: string): ReturnType<Workloads['protectClaims']> {
-    const claims = await this.#api.list<Claim>(within(namespace, 'persistentvolumeclaims'))
+  async protectClaims(namespaces: readonly string[]): ReturnType<Workloads['protectClaims']> {
+    const lists = namespaces.map((each) => this.#api.list<Claim>(within(each, 'persistentvolumeclaims')))
+    const claims = (await Promise.all(lists)).flat()
     const keep = { metadata: { annotations: { [keepAnnotation]: 'keep' } } }
     let hasOwners = false
     for (const { metadata, spec } of claims) {
-      const { name, annotations = {}, ownerReferences = [] } = metadata
+      const { name, namespace = '', annotations = {}, ownerReferences = [] } = metadata
       // Of a Helm release that was installed without muster.
       if ('meta.helm.sh/release-name' in annotations && !(keepAnnotation in annotations))
         await this.#api.patch({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', name }, namespace, keep)
@@ -146,12 +153,34 @@ export class KubeWorkloads implements Workloads {
     }
   }
 
+  /** Helm's own ways out, a rollback or an uninstall, would end pods that are serving. */
+  async unblockHelm(namespace: string, part: string): Promise<void> {
+    const pending = await this.#api.list<HelmRevision>(within(namespace, 'secrets'), {
+      labelSelector: `owner=helm,name=${part},status in (pending-install,pending-upgrade,pending-rollback,uninstalling)`,
+    })
+    for (const { metadata, data } of pending) {
+      const stored = JSON.parse(gunzipSync(Buffer.from(atob(data.release), 'base64')).toString()) as {
+        info: object
+      }
+      const failed = { ...stored, info: { ...stored.info, status: 'failed', description: 'Interrupted' } }
+      await this.#api.send({
+        path: within(namespace, `secrets/${metadata.name}`),
+        method: 'PATCH',
+        body: {
+          metadata: { resourceVersion: metadata.resourceVersion, labels: { status: 'failed' } },
+          data: { release: btoa(gzipSync(JSON.stringify(failed)).toString('base64')) },
+        },
+      })
+    }
+  }
+
   async setTaint(node: string, isTainted: boolean): Promise<void> {
     const path = `/api/v1/nodes/${node}`
     const { metadata, spec } = await this.#api.send<KubeObject>({ path })
     const { taints = [] } = spec ?? {}
     const others = taints.filter(({ key }) => key !== imagesTaint.key)
-    if (others.length < taints.length === isTainted) return
+    const hasTaint = others.length < taints.length
+    if (hasTaint === isTainted) return
     const body = {
       metadata: { resourceVersion: metadata.resourceVersion },
       spec: { taints: isTainted ? [...others, imagesTaint] : others },

@@ -1,21 +1,28 @@
-import type { Versioned } from '../../../apps/ports.ts'
 import { type AppRecord, isChanging, isFinal } from '../../../apps/record.ts'
 import { refused } from '../../../apps/release.ts'
+import type { Hash } from '../../../core/model/ids.ts'
 import { listed } from '../../../core/status/phrases.ts'
 import type { Controller, NextPass, Pass, Wakeup } from '../../runtime/controller.ts'
 import { Change, type ChangeInit } from './change.ts'
-import { check, type RenderedPart } from './check.ts'
+import { check, namespacesOf } from './check.ts'
 import type { Coordinator } from './coordinator.ts'
+import { Effort } from './effort.ts'
 import { causeOf, isRefusal } from './faults.ts'
 import type { Lease } from './lease.ts'
 import { Progress } from './progress.ts'
 import { windowWait } from './situation.ts'
 
 const spreadPollMs = 400
+/** A request fails if it gets no closer to its change for this long. */
+const stallMsMax = 3_600_000
+/** A node that does not return from its reboot keeps its lease, and must not block an urgent release. */
+const rebootMsMax = 1_800_000
 
 export interface ApplierInit extends ChangeInit {
   readonly coordinator: Pick<Coordinator, 'records' | 'work' | 'read' | 'write' | 'announce' | 'lacking'>
   readonly lease: Pick<Lease, 'hold'>
+  /** Describes the move or restore of a volume that is under way in these namespaces. */
+  readonly volumeOperation: (namespaces: readonly string[]) => Promise<string | undefined>
 }
 
 /**
@@ -35,8 +42,7 @@ export class Applier implements Controller {
   readonly hangsAfterMs: number = 6 * 3_600_000
   readonly wakeup: Wakeup
   readonly #init: ApplierInit
-  /** Spares the upgrade a second rendering. */
-  #checked: { readonly wanted: string; readonly parts: readonly RenderedPart[] } | undefined
+  readonly #efforts = new Map<string, Effort>()
 
   constructor(init: ApplierInit) {
     this.#init = init
@@ -45,38 +51,55 @@ export class Applier implements Controller {
 
   async reconcile(pass: Pass): Promise<NextPass> {
     const { coordinator } = this.#init
-    if (coordinator.records.every(({ step }) => isFinal(step))) return void (this.#checked = undefined)
-    for (const stored of await coordinator.read().catch(() => []))
-      if (!isFinal(stored.value.step)) await this.#advance(stored, pass)
+    if (coordinator.records.every(({ step }) => isFinal(step))) return this.#efforts.clear()
+    const open = (await coordinator.read().catch(() => [])).filter(({ value }) => !isFinal(value.step))
+    for (const stored of open) {
+      const progress = new Progress(this.#init, stored)
+      const effort = this.#effortFor(stored.value)
+      if (effort.isDue)
+        await this.#advance(progress, effort, pass).catch((error: unknown) =>
+          this.#recover(progress, effort, error),
+        )
+      if (isFinal(progress.record.step)) this.#efforts.delete(progress.record.name)
+    }
     return coordinator.records.some(({ step }) => step === 'spreading')
       ? { afterMs: spreadPollMs }
       : undefined
   }
 
-  async #advance(stored: Versioned<AppRecord>, pass: Pass): Promise<void> {
-    const { lease, logger, signal } = this.#init
-    const progress = new Progress(this.#init, stored)
-    try {
-      if (!isChanging(progress.record.step) && !(await this.#prepare(progress))) return
-      const parts =
-        this.#checked?.wanted === JSON.stringify(progress.record.wanted) ? this.#checked.parts : undefined
-      await lease.hold((held) => new Change(this.#init, progress, { pass, signal: held, parts }).run())
-    } catch (error) {
-      if (signal.aborted) return
-      const { step, name, message } = progress.record
-      if (isRefusal(error) && !isChanging(step))
-        return progress.fail(`${causeOf(error)}. Nothing was changed`)
-      const next = await progress.scrub(`Retrying: ${causeOf(error)}.`)
-      if (next !== message) logger.warn({ reason: 'AppInterrupted' }, `${name}: ${next}`)
-      // The message of a rollback is why it began.
-      if (step !== 'rolling-back' && !isFinal(step))
-        await progress.save({ message: next }).catch(() => undefined)
-    }
+  #effortFor({ name, serial, wanted }: AppRecord): Effort {
+    const request = JSON.stringify([serial, wanted])
+    if (this.#efforts.get(name)?.request !== request)
+      this.#efforts.set(name, new Effort(request, this.#init.time))
+    return this.#efforts.get(name)!
+  }
+
+  async #advance(progress: Progress, effort: Effort, pass: Pass): Promise<void> {
+    const { lease, backUpEtcd, signal } = this.#init
+    if (!isChanging(progress.record.step) && !(await this.#prepare(progress, effort))) return
+    const attempt = { pass, parts: effort.parts, isBlocked: () => this.#isBlocked(progress, effort) }
+    await lease.hold((held) => new Change(this.#init, progress, { ...attempt, signal: held }).run())
+    // So that the newest backup names the release that runs. A failed backup has its own condition.
+    if (isFinal(progress.record.step) && progress.record.backsUp)
+      await backUpEtcd(signal).catch(() => undefined)
+  }
+
+  async #recover(progress: Progress, effort: Effort, error: unknown): Promise<void> {
+    const { logger, signal } = this.#init
+    const { step, name, message, tries } = progress.record
+    if (signal.aborted || isFinal(step)) return
+    const cause = causeOf(error)
+    if (!isChanging(step) && (isRefusal(error) || effort.stalledMs(cause) >= stallMsMax))
+      return progress.fail(`${cause}. Nothing was changed`)
+    effort.backOff(tries)
+    const next = await progress.scrub(`Retrying: ${cause}.`)
+    if (next !== message) logger.warn({ reason: 'AppInterrupted' }, `${name}: ${next}`)
+    // The message of a rollback is why it began.
+    if (step !== 'rolling-back') await progress.save({ message: next }).catch(() => undefined)
   }
 
   /** Returns whether the change may begin. */
-  async #prepare(progress: Progress): Promise<boolean> {
-    const { coordinator, time, signal } = this.#init
+  async #prepare(progress: Progress, effort: Effort): Promise<boolean> {
     const { record } = progress
     const { wanted, step } = record
     const situation = this.#init.situation()
@@ -87,32 +110,52 @@ export class Applier implements Controller {
     if (!situation.operators.includes(record.signer))
       throw refused('the operator key that signed it was removed')
     if (step === 'backing-up') return true
-    if (wanted !== null) {
-      if (step === 'checking') {
-        this.#checked = {
-          wanted: JSON.stringify(wanted),
-          parts: await check(this.#init, record, wanted, signal),
-        }
-        await progress.save({ step: 'spreading', message: '' })
-      }
-      await coordinator.announce()
-      const lacking = coordinator.lacking(wanted.release)
-      const full = lacking.find(({ isFull }) => isFull)
-      if (full !== undefined) throw refused(`on ${full.name}, ${full.detail}`)
-      if (lacking.length > 0) {
-        await progress.save({
-          step: 'spreading',
-          message: `Waiting for the images on ${listed(lacking.map(({ name, detail }) => `${name} (${detail})`))}.`,
-        })
-        return false
-      }
+    if (wanted !== null && step === 'checking') {
+      effort.parts = await check(this.#init, record, wanted, this.#init.signal)
+      const namespaces = [...new Set([record.namespace, ...record.namespaces, ...namespacesOf(effort.parts)])]
+      await progress.save({ step: 'spreading', message: '', namespaces })
     }
+    if (wanted !== null && !(await this.#hasSpread(wanted.release, progress, effort))) return false
+    return !(await this.#isBlocked(progress, effort))
+  }
+
+  async #hasSpread(release: Hash, progress: Progress, effort: Effort): Promise<boolean> {
+    const { coordinator } = this.#init
+    await coordinator.announce()
+    const lacking = coordinator.lacking(release)
+    if (lacking.length === 0) return true
+    const full = lacking.find(({ isFull }) => isFull)
+    if (full !== undefined) throw refused(`on ${full.name}, ${full.detail}`)
+    const nodes = lacking.map(({ name, detail }) => `${name} (${detail})`)
+    if (effort.stalledMs(...nodes) >= stallMsMax)
+      throw refused(`its images have not reached ${listed(nodes)}`)
+    await progress.save({ step: 'spreading', message: `Waiting for the images on ${listed(nodes)}.` })
+    return false
+  }
+
+  async #isBlocked(progress: Progress, effort: Effort): Promise<boolean> {
+    const awaited = await this.#awaited(progress.record, effort)
+    if (awaited === undefined) return false
+    await progress.save({ step: 'waiting', tries: 0, message: `Waiting for ${awaited}.` })
+    return true
+  }
+
+  async #awaited(
+    { isFromChannel, delegation, namespaces }: AppRecord,
+    effort: Effort,
+  ): Promise<string | undefined> {
+    const { time, volumeOperation } = this.#init
+    const situation = this.#init.situation()
+    if (situation === undefined) return 'the cluster to be active'
     const { rebooting } = situation
     const awaited =
-      rebooting.length > 0
-        ? `${listed(rebooting)} to reboot for the rollout`
-        : record.isFromChannel && windowWait(record.delegation, situation, time)
-    if (awaited) await progress.save({ step: 'waiting', message: `Waiting for ${awaited}.` })
-    return !awaited
+      (isFromChannel && windowWait(delegation, situation, time)) || (await volumeOperation(namespaces))
+    if (awaited !== undefined) {
+      effort.forgetStalls()
+      return awaited
+    }
+    return rebooting.length > 0 && effort.stalledMs(...rebooting) < rebootMsMax
+      ? `${listed(rebooting)} to reboot for the rollout`
+      : undefined
   }
 }

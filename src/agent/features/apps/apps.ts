@@ -12,12 +12,11 @@ import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { messageOf, usage } from '../../../errors/index.ts'
 import type { Context } from '../../runtime/feature.ts'
 import type { Intake } from '../releases/intake.ts'
-import { Applier } from './applier.ts'
-import type { ChangeInit } from './change.ts'
+import { Applier, type ApplierInit } from './applier.ts'
 import { Channels } from './channels.ts'
-import { diffOf } from './check.ts'
 import { applicationsCurrent } from './condition.ts'
 import { Coordinator } from './coordinator.ts'
+import { Diffs } from './diffs.ts'
 import { Exchange } from './exchange.ts'
 import { Holder } from './holder.ts'
 import { Lease } from './lease.ts'
@@ -29,7 +28,7 @@ import { situationOf } from './situation.ts'
 import { type ImageStager, upgradeFromStick } from './stick-image.ts'
 
 /** What applications need of other features. */
-export interface Neighbours extends Pick<ChangeInit, 'backUp'> {
+export interface Neighbours extends Pick<ApplierInit, 'backUpEtcd' | 'backUpVolumes' | 'volumeOperation'> {
   /** Whether this node is a ready server with a current plan. */
   readonly isServing: () => boolean
   readonly intake: Pick<Intake, 'receiveWith'>
@@ -50,7 +49,7 @@ export interface Apps {
 
 /** Ties the parts of this folder together, and starts their controllers. */
 export async function openApps(context: Context, neighbours: Neighbours): Promise<Apps> {
-  const { root, config, time, signal } = context
+  const { root, config, time } = context
   const store = await AppStore.open(join(root, appPaths.directory))
   const memory = await Memory.open(join(root, config.stateDirectory, appPaths.memory), time)
   const base = {
@@ -68,9 +67,11 @@ export async function openApps(context: Context, neighbours: Neighbours): Promis
   const coordinator = new Coordinator({ ...base, library, exchange, lease })
   const all = { ...base, library, exchange, lease, coordinator }
   const media = new Media({ ...all, upgrade: (pack, onProgress) => upgradeFromStick(base, pack, onProgress) })
+  const diffs = new Diffs(all)
   exchange.serve({
     announce: (announcement) => holder.hear(announcement),
     submit: (submission, isDryRun) => coordinator.submit(submission, isDryRun),
+    diff: (submission) => diffs.ask(submission),
     list: () => coordinator.list(),
   })
   context.runtime.start(
@@ -96,11 +97,7 @@ export async function openApps(context: Context, neighbours: Neighbours): Promis
     readChunk: (chunk) => library.readChunk(chunk),
     list: () => exchange.list().then(listOf, () => listOf(memory.announcement.items, 'cache')),
     submit: async (body) => listOf(await exchange.submit(decoded(body))),
-    async diff(body) {
-      if (!neighbours.isServing())
-        throw usage('only a ready server can render a release: name one with --host')
-      return diffOf(all, (await coordinator.admit(decoded(body))).value, signal)
-    },
+    diff: async (body) => exchange.diff(decoded(body)),
     receive: (release, response) =>
       neighbours.intake.receiveWith(response, time, (work) => library.receive(release, work)),
   }

@@ -1,7 +1,9 @@
 import type { AppStep } from '../../../api/app-resources.ts'
+import { appLimits } from '../../../apps/limits.ts'
 import type { Helm } from '../../../apps/ports.ts'
 import { type AppRecord, type Deployment, isChanging, type TouchedPart } from '../../../apps/record.ts'
 import { type AppRelease, refused } from '../../../apps/release.ts'
+import type { Hash } from '../../../core/model/ids.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import { are, listed } from '../../../core/status/phrases.ts'
 import { hasCode } from '../../../errors/index.ts'
@@ -12,16 +14,21 @@ import type { Coordinator } from './coordinator.ts'
 import { causeOf, isRefusal } from './faults.ts'
 import type { Progress } from './progress.ts'
 
-/** A step that is interrupted this often may be what takes the server down. */
-const triesMax = 4
+/** With the applier's backoff, five minutes. A step that is interrupted this often may be what takes the server down. */
+const triesMax = 8
+/** For a backup that reports a fault, which seldom passes. */
+const backupTriesMax = 3
+/** Moving a tag takes a moment. A node that needs longer has arrived late, and is tainted. */
+const tagsMsMax = 60_000
 const pollMs = 1_000
 /** Leaves room in a message for what became of the application. */
 const causeLengthMax = 600
 
 export interface ChangeInit extends CheckInit, Uses<'time' | 'logger' | 'signal'> {
-  readonly coordinator: Pick<Coordinator, 'announce'>
-  /** Backs up etcd and the namespace's volumes. Times are seconds since 1970. */
-  readonly backUp: (
+  readonly coordinator: Pick<Coordinator, 'announce' | 'lacking'>
+  readonly backUpEtcd: (signal: AbortSignal) => Promise<unknown>
+  /** Times are seconds since 1970. */
+  readonly backUpVolumes: (
     namespace: string,
     signal: AbortSignal,
   ) => Promise<readonly { readonly claim: string; readonly takenAt: number }[]>
@@ -32,6 +39,8 @@ interface Attempt {
   /** Aborts when the Lease is lost. */
   readonly signal: AbortSignal
   readonly parts: readonly RenderedPart[] | undefined
+  /** Whether the change has to wait, which the record then says. */
+  readonly isBlocked: () => Promise<boolean>
 }
 
 /** The steps that change the cluster. Each can be repeated from its record, after an interruption at any point. */
@@ -39,7 +48,7 @@ export class Change {
   readonly #init: ChangeInit
   readonly #progress: Progress
   readonly #attempt: Attempt
-  #helmOnce: Promise<Helm> | undefined
+  readonly #helms = new Map<Hash, Helm>()
 
   constructor(init: ChangeInit, progress: Progress, attempt: Attempt) {
     this.#init = init
@@ -48,7 +57,7 @@ export class Change {
   }
 
   async run(): Promise<void> {
-    if (!isChanging(this.#record.step)) await this.#backUp()
+    if (!isChanging(this.#record.step)) await this.#begin()
     while (isChanging(this.#record.step)) {
       const { step, tries } = this.#record
       await this.#save({ tries: tries + 1 })
@@ -58,7 +67,8 @@ export class Change {
         await this.#take(step)
       } catch (error) {
         this.#attempt.signal.throwIfAborted()
-        if (!isRefusal(error) && tries + 1 < triesMax) throw error
+        // A rollback has nothing to fall back on, so it is retried whatever the cause.
+        if ((!isRefusal(error) || step === 'rolling-back') && tries + 1 < triesMax) throw error
         await this.#giveUp(causeOf(error))
       }
     }
@@ -69,52 +79,73 @@ export class Change {
   }
 
   async #take(step: AppStep): Promise<void> {
-    const { wanted } = this.#record
+    const { wanted, history } = this.#record
+    if (step === 'rolling-back') return this.#rollBack()
+    // A scheduled backup may have caught the very change that the restore is to undo.
+    if (history !== (this.#init.situation()?.history ?? history))
+      throw refused('the cluster was restored or recovered meanwhile')
     if (wanted === null) return this.#prune([])
     const release = await this.#init.library.index(wanted.release)
     if (step === 'upgrading') return this.#upgrade(release, wanted)
-    if (step === 'verifying') return this.#verify(release)
-    return step === 'pruning' ? this.#prune(release.parts.map(({ name }) => name)) : this.#rollBack(release)
+    return step === 'verifying' ? this.#verify(release) : this.#prune(release.parts.map(({ name }) => name))
   }
 
-  async #backUp(): Promise<void> {
-    const { coordinator, situation, backUp } = this.#init
-    const { namespace, backsUp, wanted, lastApplied } = this.#record
-    await this.#enter('backing-up')
-    // A node that gets a reboot lease after this announcement waits. One that has it already goes first.
-    await coordinator.announce()
-    if (situation()?.rebooting.length !== 0) return this.#enter('waiting')
-    const mayHaveData =
-      lastApplied !== '' || (await this.#init.workloads.protectClaims(namespace)).claims.length > 0
-    const saved =
-      backsUp && mayHaveData
-        ? await backUp(namespace, this.#attempt.signal).catch((error: unknown) => {
-            this.#attempt.signal.throwIfAborted()
-            throw hasCode(error, 'ERR_NOT_READY')
-              ? error
-              : refused(
-                  `the backup before it failed (${causeOf(error)}). To go without one, pass --no-backup`,
-                )
-          })
-        : []
-    const notes = saved.map(
+  async #begin(): Promise<void> {
+    const { backsUp, wanted, tries, restoreHints } = this.#record
+    await this.#save({ step: 'backing-up', tries: tries + 1, ...(tries === 0 && { message: '' }) })
+    // A reboot or a move that begins after this announcement waits. One that has begun goes first.
+    await this.#init.coordinator.announce()
+    if (await this.#attempt.isBlocked()) return
+    try {
+      const hints = backsUp ? await this.#backUp() : []
+      await this.#enter(wanted === null ? 'pruning' : 'upgrading', {
+        hasBegun: true,
+        restoreHints: [...restoreHints, ...hints].slice(-appLimits.notes),
+      })
+    } catch (error) {
+      this.#attempt.signal.throwIfAborted()
+      if (tries + 1 < (hasCode(error, 'ERR_NOT_READY') ? triesMax : backupTriesMax)) throw error
+      throw refused(`the backup before it failed (${causeOf(error)}). To go without one, pass --no-backup`)
+    }
+  }
+
+  /** Returns how to restore each volume. */
+  async #backUp(): Promise<readonly string[]> {
+    const { workloads, backUpEtcd, backUpVolumes } = this.#init
+    const { namespaces, wanted, lastApplied } = this.#record
+    const { signal } = this.#attempt
+    if (lastApplied === '' && (await workloads.protectClaims(namespaces)).claims.length === 0) return []
+    const saved = (await Promise.all(namespaces.map((each) => backUpVolumes(each, signal)))).flat()
+    await backUpEtcd(signal)
+    const change = wanted === null ? 'the removal' : `the change to ${wanted.version}`
+    return saved.map(
       ({ claim, takenAt }) =>
-        `For the data from before this change: muster volume restore ${claim} --at ${new Date(1_000 * takenAt).toISOString()}`,
+        `For the data from before ${change}: muster volume restore ${claim} --at ${new Date(1_000 * takenAt).toISOString()}`,
     )
-    await this.#enter(wanted === null ? 'pruning' : 'upgrading', { notes })
+  }
+
+  /** A tag that both releases use names the running image until the nodes hear of this step. */
+  async #moveTags({ id }: AppRelease): Promise<void> {
+    const { coordinator, time } = this.#init
+    for (const giveUpAt = time.now() + tagsMsMax; time.now() < giveUpAt; await this.#pause(pollMs / 5)) {
+      await coordinator.announce()
+      if (coordinator.lacking(id).length === 0) return
+    }
   }
 
   async #upgrade(release: AppRelease, wanted: Deployment): Promise<void> {
     const { workloads } = this.#init
     const { namespace } = release
-    const parts = this.#attempt.parts ?? (await renderParts(this.#init, release, wanted, () => this.#helm()))
+    const parts =
+      this.#attempt.parts ?? (await renderParts(this.#init, release, wanted, () => this.#helm(release.id)))
     const secrets = await secretsOf(this.#record, wanted)
+    await this.#moveTags(release)
     if (parts.length > 0 || wanted.secrets !== '') await workloads.writeSecrets(namespace, secrets)
     for (const { part, objects, prerequisites } of parts) {
       const { name } = part
       const { touched, installed } = this.#record
       await workloads.apply(prerequisites)
-      const helm = await this.#helm()
+      const helm = await this.#helm(release.id)
       const { revision, isPending } = await helm.state(name)
       const before = touched.find((each) => each.name === name)
       await this.#save({
@@ -123,9 +154,9 @@ export class Change {
         lastApplied: release.id,
         message: `Waiting for Helm to ${revision === 0 ? 'install' : 'upgrade'} ${name}.`,
       })
-      if (isPending) await this.#restore({ name, revision })
+      if (isPending) await workloads.unblockHelm(namespace, name)
       if (release.adopts) await workloads.disown(namespace, objects)
-      await workloads.protectClaims(namespace)
+      await workloads.protectClaims(this.#record.namespaces)
       const upgrading = helm.upgrade(part, wanted.values[name] ?? '')
       await (before ? this.#unsticking(name, upgrading) : upgrading)
     }
@@ -146,7 +177,7 @@ export class Change {
     await work
   }
 
-  async #verify({ namespace, parts, settleSeconds, timeoutSeconds }: AppRelease): Promise<void> {
+  async #verify({ id, namespace, parts, settleSeconds, timeoutSeconds }: AppRelease): Promise<void> {
     const { workloads, time } = this.#init
     const names = parts.map(({ name }) => name)
     const startedAt = time.now()
@@ -163,42 +194,43 @@ export class Change {
       if (readySince - startedAt >= 1_000 * timeoutSeconds)
         throw refused(`${listed(unready)} did not stay ready`)
     }
-    for (const { name, isTested } of parts) if (isTested) await (await this.#helm()).test(name)
+    for (const { name, isTested } of parts) if (isTested) await (await this.#helm(id)).test(name)
     await this.#enter('pruning')
   }
 
   /** Uninstalls the parts that the release has dropped. Only now, because that cannot be rolled back. */
   async #prune(kept: readonly string[]): Promise<void> {
-    const { namespace, installed, notes } = this.#record
+    const { namespace, namespaces, installed } = this.#record
     const dropped = installed.filter((name) => !kept.includes(name))
     for (const name of dropped.toReversed()) await this.#restore({ name, revision: 0 })
     const { claims } =
-      dropped.length === 0 ? { claims: [] } : await this.#init.workloads.protectClaims(namespace)
+      dropped.length === 0 ? { claims: [] } : await this.#init.workloads.protectClaims(namespaces)
     const volumes = claims.length === 0 ? '' : `the volume claims ${listed(claims, 20)}, `
     const note = `Kept ${volumes}the namespace ${namespace}, the site's Secrets, and any CRDs.`
-    await this.#finish({ installed: kept, notes: dropped.length === 0 ? notes : [note, ...notes] })
+    await this.#finish({ installed: kept, notes: dropped.length === 0 ? [] : [note] })
   }
 
   #finish(change: Partial<AppRecord>): Promise<void> {
-    const { wanted, running, previous } = this.#record
+    const { wanted, running, previous, isRollback } = this.#record
+    const replaced = isRollback ? null : running
     return this.#progress.succeed({
       ...change,
       touched: [],
       running: wanted,
-      previous: wanted && (sameData(wanted, running) ? previous : running),
+      previous: wanted && (sameData(wanted, running) ? previous : replaced),
     })
   }
 
-  async #rollBack({ namespace, timeoutSeconds }: AppRelease): Promise<void> {
-    const { workloads, time, library } = this.#init
-    const { running, touched, installed, message, lastApplied } = this.#record
+  async #rollBack(): Promise<void> {
+    const { workloads, time } = this.#init
+    const { namespace, wanted, running, touched, installed, message, lastApplied } = this.#record
     await workloads.writeSecrets(namespace, await secretsOf(this.#record, running))
-    for (const part of touched.toReversed()) await this.#restore(part)
-    const left = installed.filter(
-      (name) => !touched.some((part) => part.name === name && part.revision === 0),
-    )
-    const old = running && (await library.index(running.release).catch(() => undefined))
-    const giveUpAt = time.now() + 1_000 * (old?.timeoutSeconds ?? timeoutSeconds)
+    const added = touched.filter(({ revision }) => revision === 0).map(({ name }) => name)
+    // Uninstalling a part that has adopted objects would delete what served before it.
+    const spared = (await this.#releaseOf(wanted))?.adopts === false ? [] : added
+    for (const part of touched.toReversed()) if (!spared.includes(part.name)) await this.#restore(part)
+    const left = installed.filter((name) => !added.includes(name))
+    const giveUpAt = time.now() + 1_000 * ((await this.#releaseOf(running))?.timeoutSeconds ?? 0)
     for (; ; await this.#pause()) {
       await workloads.unstick(namespace, left)
       const { unready } = await workloads.health(namespace, left)
@@ -206,26 +238,33 @@ export class Change {
       const rest = unready.length === 0 ? '' : `, but ${listed(unready)} ${are(unready.length)} not ready`
       return this.#progress.fail(`${message}. Rolled back to ${running?.version}${rest}`, {
         touched: [],
-        installed: left,
+        installed: [...left, ...spared],
+        notes: spared.map(
+          (name) => `The new part ${name} stays installed, because it may have adopted objects.`,
+        ),
         lastApplied: running?.release ?? lastApplied,
       })
     }
   }
 
   async #restore({ name, revision }: TouchedPart): Promise<void> {
-    const { hasOwners } = await this.#init.workloads.protectClaims(this.#record.namespace)
-    const helm = await this.#helm()
+    const { workloads } = this.#init
+    const { namespace, namespaces, lastApplied, running } = this.#record
+    const { hasOwners } = await workloads.protectClaims(namespaces)
+    // Any Helm will do, and a restored site may have only the running release.
+    const helm = await this.#helm(lastApplied).catch(() => this.#helm(running?.release ?? lastApplied))
+    await workloads.unblockHelm(namespace, name)
     await (revision === 0 ? helm.uninstall(name, hasOwners) : helm.rollback(name, revision))
   }
 
   async #giveUp(cause: string): Promise<void> {
-    const { workloads, library } = this.#init
-    const { step, message, namespace, wanted, running, touched, notes } = this.#record
+    const { workloads } = this.#init
+    const { step, message, namespace, wanted, running, touched } = this.#record
     if (step === 'rolling-back') return this.#progress.fail(`${message}. The rollback failed too: ${cause}`)
     if (wanted === null) return this.#progress.fail(cause)
     if (step === 'pruning')
       return this.#finish({
-        notes: [await this.#progress.scrub(`A dropped part is still installed: ${cause}.`), ...notes],
+        notes: [await this.#progress.scrub(`A dropped part is still installed: ${cause}.`)],
       })
     // Before the rollback removes the evidence.
     const faults = await workloads
@@ -236,18 +275,20 @@ export class Change {
       .catch(() => [])
     const why = (await this.#progress.scrub([...faults, cause].join('; '))).slice(0, causeLengthMax)
     if (running === null) return this.#progress.fail(`${why}. There is no version to roll back to`)
-    const release = await library.index(wanted.release).catch(() => undefined)
-    if (release?.rollsBack !== true) return this.#progress.fail(`${why}. It was not rolled back`)
+    if ((await this.#releaseOf(wanted))?.rollsBack === false)
+      return this.#progress.fail(`${why}. It was not rolled back`)
     await this.#enter('rolling-back', { message: why })
   }
 
-  /** A release of images alone has no Helm. */
-  #helm(): Promise<Helm> {
-    const open = async ({ wanted, lastApplied }: AppRecord): Promise<Helm> => {
-      const hasOwn = wanted !== null && (await this.#init.library.index(wanted.release)).parts.length > 0
-      return helmOf(this.#init, hasOwn ? wanted.release : lastApplied, this.#attempt.signal)
-    }
-    return (this.#helmOnce ??= open(this.#record))
+  /** Undefined also if no node has it, as after a restore. */
+  async #releaseOf(deployment: Deployment | null): Promise<AppRelease | undefined> {
+    return deployment ? this.#init.library.index(deployment.release).catch(() => undefined) : undefined
+  }
+
+  async #helm(release: Hash): Promise<Helm> {
+    const helm = this.#helms.get(release) ?? (await helmOf(this.#init, release, this.#attempt.signal))
+    this.#helms.set(release, helm)
+    return helm
   }
 
   #enter(step: AppStep, change: Partial<AppRecord> = {}): Promise<void> {
@@ -260,8 +301,8 @@ export class Change {
     await this.#progress.save(change)
   }
 
-  async #pause(): Promise<void> {
-    await this.#attempt.pass.pause(pollMs)
+  async #pause(ms = pollMs): Promise<void> {
+    await this.#attempt.pass.pause(ms)
     this.#attempt.signal.throwIfAborted()
   }
 }

@@ -1,5 +1,5 @@
 import type { AppPorts } from '../../../apps/ports.ts'
-import { type AppRecord, isFinal } from '../../../apps/record.ts'
+import { type AppRecord, isFinal, mayRepeat } from '../../../apps/record.ts'
 import { refused } from '../../../apps/release.ts'
 import { type Delegation, releaseIn } from '../../../apps/request.ts'
 import { hasCode } from '../../../errors/index.ts'
@@ -74,13 +74,16 @@ export class Channels implements Controller {
   /** Returns what the status says about the channel. */
   async #poll(record: AppRecord, delegation: Delegation, poll: Poll, pass: Pass): Promise<string> {
     const { openChannel, coordinator, library, signal } = this.#init
+    // A full disk or a failed backup must not use up a version.
+    const isRetry = !record.hasBegun && mayRepeat(record, this.#init.situation()?.history ?? '')
+    if (isRetry) delete poll.settled
     await using pack = await openChannel(delegation.channel, poll.settled?.digest ?? '', signal)
     if (pack === undefined) return poll.settled?.note ?? ''
     delete poll.settled
     const settle = (note: string): string => (poll.settled = { digest: pack.digest, note }).note
     const { id, name, version } = await library.offer(pack.head.apps.map(releaseIn)[0] ?? '', pack.read)
     const submission = { kind: 'release', release: id, isFromChannel: true } as const
-    const isKnown = id === record.wanted?.release
+    const isKnown = id === record.wanted?.release && !isRetry
     try {
       if (name !== record.name) throw refused(`it is a release of ${name}`)
       if (!isKnown) await coordinator.submit(submission, true)
@@ -89,7 +92,7 @@ export class Channels implements Controller {
       return settle(`The channel has ${version}, which is ignored: ${causeOf(error)}.`)
     }
     // A restored site may lack the release that it runs.
-    if (!isKnown || record.step === 'running')
+    if (!isKnown || id === record.running?.release)
       await library.receive(id, { fetch: pack.read, signal, onProgress: pass.progress })
     const awaited = isKnown ? undefined : this.#awaited(delegation)
     if (awaited !== undefined) return `The channel has ${version}, which waits for ${awaited}.`

@@ -1,16 +1,12 @@
-import type { AppDiff } from '../../../api/app-resources.ts'
-import { apiVersion } from '../../../api/resources.ts'
-import { diffObjects } from '../../../apps/diff.ts'
 import { isHook, isTest, type Rendered, requiredSecrets, titleOf } from '../../../apps/objects.ts'
 import type { AppPorts, Helm } from '../../../apps/ports.ts'
 import { isOwnNamespace, postRender } from '../../../apps/post-render.ts'
-import { type AppRecord, type Deployment, versionOf } from '../../../apps/record.ts'
+import { type AppRecord, type Deployment } from '../../../apps/record.ts'
 import { type AppBlob, type AppPart, type AppRelease, refused } from '../../../apps/release.ts'
 import type { AppSecrets } from '../../../apps/secrets.ts'
 import type { Hash } from '../../../core/model/ids.ts'
-import { sameData } from '../../../core/model/same-data.ts'
 import { listed } from '../../../core/status/phrases.ts'
-import { hasCode, usage } from '../../../errors/index.ts'
+import { hasCode } from '../../../errors/index.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { causeOf } from './faults.ts'
 import type { Library } from './library.ts'
@@ -103,6 +99,8 @@ export async function check(
   const secrets = await secretsOf(record, wanted)
   let helm: Promise<Helm> | undefined
   const parts = await renderParts(init, release, wanted, () => (helm ??= helmOf(init, release.id, signal)))
+  const dropsParts = record.installed.some((name) => !release.parts.some((part) => part.name === name))
+  if (helm !== undefined && (release.adopts || dropsParts)) await checkOwners(await helm, record, parts)
   const objects = parts.flatMap((each) => each.objects).filter((each) => !isTest(each))
   if (objects.some(mayCreateSecrets)) return parts
   for (const object of objects) {
@@ -126,33 +124,36 @@ function mayCreateSecrets(object: Rendered): boolean {
   )
 }
 
-export async function diffOf(init: CheckInit, record: AppRecord, signal: AbortSignal): Promise<AppDiff> {
-  const { wanted, running, installed, lastApplied, namespace } = record
-  if (wanted === null) throw usage('a diff needs a release')
-  const after = (await check(init, record, wanted, signal)).flatMap(({ objects }) => objects)
-  const before: Rendered[] = []
-  if (installed.length > 0) {
-    const helm = await helmOf(init, after.length > 0 ? wanted.release : lastApplied, signal)
-    for (const name of installed) {
-      const { revision } = await helm.state(name)
-      if (revision > 0) before.push(...(await helm.manifest(name, revision)))
+/** The objects of an installed part. */
+export async function objectsOf(helm: Helm, part: string): Promise<readonly Rendered[]> {
+  const { revision } = await helm.state(part)
+  return revision === 0 ? [] : helm.manifest(part, revision)
+}
+
+/** Helm refuses an object of another part halfway through the change, or adopts it and then prunes it with that part. */
+async function checkOwners(
+  helm: Helm,
+  { installed, namespace }: AppRecord,
+  parts: readonly RenderedPart[],
+): Promise<void> {
+  const idOf = (object: Rendered): string => `${titleOf(object)} ${object.namespace || namespace}`
+  for (const owner of installed) {
+    const owned = new Set((await objectsOf(helm, owner)).map(idOf))
+    for (const { part, objects } of parts.filter((each) => each.part.name !== owner)) {
+      const moved = objects.find((each) => owned.has(idOf(each)))
+      if (moved !== undefined)
+        throw refused(
+          `${titleOf(moved)} cannot move from the part ${owner} to ${part.name}. Leave it there, or rename it`,
+        )
     }
   }
-  const [old, next, scrub] = await Promise.all([
-    secretsOf(record, running),
-    secretsOf(record, wanted),
-    scrubberOf(record),
-  ])
-  const items = [
-    ...Object.keys(next)
-      .filter((name) => !sameData(old[name], next[name]))
-      .map(
-        (name) => ({ action: name in old ? 'change' : 'add', object: `Secret ${name}`, fields: [] }) as const,
-      ),
-    ...diffObjects(before, after, namespace).map((change) => ({
-      ...change,
-      fields: change.fields.map(scrub),
-    })),
-  ]
-  return { apiVersion, kind: 'AppDiff', from: versionOf(running), to: versionOf(wanted)!, items }
+}
+
+/** Where the parts may have volumes. Charts often put roles into the namespaces of others. */
+export function namespacesOf(parts: readonly RenderedPart[]): readonly string[] {
+  return parts
+    .flatMap(({ objects }) => objects)
+    .flatMap(({ apiVersion, namespace }) =>
+      namespace === '' || apiVersion.startsWith('rbac.') ? [] : namespace,
+    )
 }

@@ -2,9 +2,17 @@ import type { AppItem } from '../../../api/app-resources.ts'
 import { admit, lapseOf } from '../../../apps/admit.ts'
 import { appLimits } from '../../../apps/limits.ts'
 import type { AppPorts, Versioned } from '../../../apps/ports.ts'
-import { type AppRecord, heldBy, isFinal, rollbackTarget, versionOf } from '../../../apps/record.ts'
+import {
+  type AppRecord,
+  heldBy,
+  isFinal,
+  releasesInUse,
+  rollbackTarget,
+  versionOf,
+} from '../../../apps/record.ts'
 import { releaseIn, type Submission } from '../../../apps/request.ts'
 import type { Hash, NodeId } from '../../../core/model/ids.ts'
+import { sameData } from '../../../core/model/same-data.ts'
 import { notYet } from '../../api/respond.ts'
 import { type Controller, Wakeup } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
@@ -182,7 +190,14 @@ export class Coordinator implements Controller {
         ? `Its release key is not accepted until the next \`muster app apply\`, because ${lapse}.`
         : delegation?.channel && this.channelNotes.get(name),
       isFinal(step) && lacking[0] && `${lacking[0].name} lacks its images: ${lacking[0].detail}.`,
+      step === 'failed' &&
+        delegation &&
+        wanted &&
+        running &&
+        !sameData([wanted.values, wanted.secrets], [running.values, running.secrets]) &&
+        'The next delegated release gets the values and secrets of this failed request.',
       ...record.notes,
+      ...record.restoreHints,
     ]
     return {
       name,
@@ -193,6 +208,7 @@ export class Coordinator implements Controller {
       wanted: versionOf(wanted),
       running: versionOf(running),
       previous: versionOf(rollbackTarget(record)),
+      isRollback: record.isRollback,
       channel: delegation?.channel ?? '',
       lacking: lacking.map((node) => node.name),
       notes: notes.flatMap((note) => (note ? clipped(note) : [])).slice(0, appLimits.notes),
@@ -203,7 +219,7 @@ export class Coordinator implements Controller {
   async #taintNewNodes(): Promise<void> {
     const { situation, workloads } = this.#init
     const available = this.#records
-      .flatMap(({ running }) => running?.release ?? [])
+      .flatMap(releasesInUse)
       .filter((release) => this.#reports.values().some((each) => each?.ready.includes(release)))
     for (const { id, name } of situation()?.nodes ?? []) {
       const report = this.#reports.get(id)

@@ -1,4 +1,5 @@
-import type { AppItem } from '../../../api/app-resources.ts'
+import type { AppDiff, AppItem } from '../../../api/app-resources.ts'
+import { apiVersion } from '../../../api/resources.ts'
 import { refused } from '../../../apps/release.ts'
 import type { Submission } from '../../../apps/request.ts'
 import type { NodeId } from '../../../core/model/ids.ts'
@@ -12,6 +13,7 @@ import type { Situated } from './situation.ts'
 import {
   type Announcement,
   clipped,
+  diffCodec,
   itemsCodec,
   type Question,
   questionCodec,
@@ -25,10 +27,11 @@ const answerMs = 8_000
 interface Handlers {
   announce(announcement: Announcement): Promise<Report>
   submit(submission: Submission, isDryRun: boolean): Promise<readonly AppItem[]>
+  diff(submission: Submission): Promise<AppDiff | 'pending'>
   list(): Promise<readonly AppItem[]>
 }
 
-type ExchangeInit = Situated & Uses<'appExchange' | 'self' | 'time'>
+type ExchangeInit = Situated & Uses<'appExchange' | 'self' | 'time' | 'signal'>
 
 /** Both ends of the protocol. A question to this node itself takes no detour. */
 export class Exchange {
@@ -48,12 +51,20 @@ export class Exchange {
   }
 
   /** Throws ERR_APP_REFUSED, ERR_APP_BUSY, ERR_NOT_READY. */
-  submit(submission: Submission, isDryRun = false): Promise<readonly AppItem[]> {
-    return this.#askCoordinator({ kind: 'submit', submission, isDryRun })
+  async submit(submission: Submission, isDryRun = false): Promise<readonly AppItem[]> {
+    return itemsCodec.read(await this.#askCoordinator({ kind: 'submit', submission, isDryRun }), '')
   }
 
-  list(): Promise<readonly AppItem[]> {
-    return this.#askCoordinator({ kind: 'list' })
+  async list(): Promise<readonly AppItem[]> {
+    return itemsCodec.read(await this.#askCoordinator({ kind: 'list' }), '')
+  }
+
+  async diff(submission: Submission): Promise<AppDiff> {
+    for (;;) {
+      this.#init.signal.throwIfAborted()
+      const answer = await this.#askCoordinator({ kind: 'diff', submission })
+      if (answer !== 'pending') return { apiVersion, kind: 'AppDiff', ...diffCodec.read(answer, '') }
+    }
   }
 
   async answer(request: Uint8Array, from: NodeId): Promise<Uint8Array> {
@@ -69,16 +80,17 @@ export class Exchange {
 
   async #handle(question: Question, from: NodeId): Promise<unknown> {
     if (question.kind === 'list') return this.#handlers.list()
+    if (question.kind === 'diff') return this.#handlers.diff(question.submission)
     if (question.kind === 'submit') return this.#handlers.submit(question.submission, question.isDryRun)
     if (!this.#init.situation()?.nodes.some(({ id, isServer }) => id === from && isServer))
       throw refused('only a server announces applications')
     return this.#handlers.announce(question.announcement)
   }
 
-  async #askCoordinator(question: Question): Promise<readonly AppItem[]> {
+  async #askCoordinator(question: Question): Promise<unknown> {
     const { coordinator, isSupported } = this.#init.situation() ?? notYet('There is no cluster yet.')
     if (!isSupported) notYet('Applications need muster 0.4.0 on every node.')
-    return itemsCodec.read(await this.#ask(coordinator ?? notYet('No server is ready.'), question), '')
+    return this.#ask(coordinator ?? notYet('No server is ready.'), question)
   }
 
   async #ask(to: NodeId, question: Question): Promise<unknown> {

@@ -1,4 +1,6 @@
+import { namesInContainerd, repositoryOf } from '../../../apps/image-names.ts'
 import type { AppPorts } from '../../../apps/ports.ts'
+import { releasesInUse } from '../../../apps/record.ts'
 import { type AppRelease, blobsOf, type PlatformImage } from '../../../apps/release.ts'
 import type { AppStore } from '../../../apps/store.ts'
 import type { Hash } from '../../../core/model/ids.ts'
@@ -15,7 +17,7 @@ import { type Announcement, clipped, type Report } from './wire.ts'
 /** How often images that were complete are checked: anyone can delete one. */
 const recheckMs = 300_000
 const retries = { firstMs: 1_000, maxMs: 30_000 }
-/** After this long, a new node gets pods even without the images. */
+/** After this long, a node that has joined or returned gets pods even without the images. */
 const newMs = 600_000
 
 interface HolderInit
@@ -48,20 +50,19 @@ export class Holder implements Controller {
 
   get report(): Report {
     const { memory, time } = this.#init
-    const { held } = memory.announcement
+    const { held, items } = memory.announcement
+    const isBehind = items.flatMap(releasesInUse).some((id) => !memory.kept.imported.includes(id))
     return {
       ready: held.filter((id) => this.#ready.has(id)),
       details: Object.fromEntries([...this.#details].filter(([id]) => held.includes(id))),
       tooLarge: held.filter((id) => this.#tooLarge.has(id)),
-      isNew: this.#takesPods && !memory.kept.hasImported && time.now() - this.#startedAt < newMs,
+      isNew: this.#takesPods && isBehind && time.now() - this.#startedAt < newMs,
     }
   }
 
   async hear(announcement: Announcement): Promise<Report> {
     const { memory } = this.#init
-    // What is about to be applied is checked again, also the previous release before a rollback.
-    const before = incomingOf(memory.announcement)
-    for (const id of incomingOf(announcement).filter((each) => !before.includes(each))) {
+    for (const id of toCheckAgain(memory.announcement, announcement)) {
       for (const known of [this.#ready, this.#tooLarge, this.#details]) known.delete(id)
       this.#last.task = ''
     }
@@ -82,7 +83,8 @@ export class Holder implements Controller {
       dueAt: 0,
       failures: task === this.#last.task ? this.#last.failures : 0,
     })
-    const isComplete = !this.#takesPods || Object.keys(serials).length === 0 || (await this.#hold(held, pass))
+    const isComplete =
+      !this.#takesPods || Object.keys(serials).length === 0 || (await this.#hold(held, own.name, pass))
     last.dueAt = time.now() + (isComplete ? recheckMs : backoffMs(retries, last.failures++))
     // Servers keep every architecture, for nodes that join later.
     if (own.isServer)
@@ -96,7 +98,7 @@ export class Holder implements Controller {
   }
 
   /** Returns whether nothing is left to do. A release that cannot be had does not hold up the others. */
-  async #hold(held: readonly Hash[], pass: Pass): Promise<boolean> {
+  async #hold(held: readonly Hash[], node: string, pass: Pass): Promise<boolean> {
     const { images, memory } = this.#init
     const names = new Set<string>()
     let listing: ReturnType<typeof images.pinned> | undefined
@@ -110,6 +112,8 @@ export class Holder implements Controller {
           id,
           new Map(wanted.filter(([name, { manifest }]) => pinned.get(name) !== `sha256:${manifest.sha256}`)),
         )
+        // An announcement in the meantime has asked for a new check.
+        if (this.#last.task === '') return false
         this.#ready.add(id)
         for (const known of [this.#tooLarge, this.#details]) known.delete(id)
       } catch (error) {
@@ -118,11 +122,14 @@ export class Holder implements Controller {
         if (hasCode(error, 'ERR_APP_DISK')) this.#tooLarge.add(id)
       }
     }
+    for (const id of this.#ready) if (!held.includes(id)) this.#ready.delete(id)
+    await memory.change({
+      imported: held.filter((id) => this.#ready.has(id) || memory.kept.imported.includes(id)),
+    })
     const pinned = await (listing ?? images.pinned()).catch(() => undefined)
     if (pinned === undefined || !held.every((id) => this.#ready.has(id))) return false
-    await memory.change({ hasImported: true })
-    for (const id of this.#ready) if (!held.includes(id)) this.#ready.delete(id)
-    for (const name of pinned.keys()) if (!names.has(name)) await images.unpin(name)
+    const former = [...pinned.keys()].filter((name) => !names.has(name))
+    if (former.length > 0) await images.remove(former, node)
     return true
   }
 
@@ -152,8 +159,14 @@ export class Holder implements Controller {
   }
 }
 
-function incomingOf({ items }: Announcement): readonly Hash[] {
-  return items.flatMap(({ step, wanted }) => (step === 'spreading' && wanted ? wanted.release : []))
+/** A release is checked when it begins to spread, which matters for a rollback, and when it takes over the tags. */
+function toCheckAgain(before: Announcement, after: Announcement): readonly Hash[] {
+  return after.items.flatMap(({ step, wanted }) => {
+    if (wanted === null || (step !== 'spreading' && step !== 'upgrading')) return []
+    return before.items.some((old) => old.step === step && old.wanted?.release === wanted.release)
+      ? []
+      : wanted.release
+  })
 }
 
 /** Pods of the release ask for the digest. Those of a Kubernetes operator, or of Flux, ask for the name as it was given. */
@@ -162,13 +175,7 @@ function namesOf(
   architecture: string,
 ): readonly (readonly [string, PlatformImage])[] {
   return images.flatMap(({ name, digest, platforms: { [architecture]: image } }) => {
-    const [tagged = '', given = digest] = name.split('@')
-    const repository = tagged.replace(/:[^:/]+$/, '')
-    const names = [
-      `${repository}@${digest}`,
-      `${repository}@${given}`,
-      ...(tagged === repository ? [] : [tagged]),
-    ]
+    const names = [`${repositoryOf(name)}@${digest}`, ...namesInContainerd(name)]
     return image === undefined ? [] : names.map((each) => [each, image] as const)
   })
 }

@@ -9,7 +9,7 @@ import type { Apps, Neighbours } from './apps.ts'
 export interface AppsFeature extends Serving<'apps'> {
   /** As the servers last announced them. */
   readonly items: () => readonly AppItem[]
-  /** The application whose change a reboot must wait for. */
+  /** The application for whose change reboots and moves of volumes wait. */
   readonly changing: () => string | undefined
 }
 

@@ -30,6 +30,7 @@ export class Library {
   /** The index of a release that an entrance offers, which the coordinator reads before anything is stored. */
   #offered: { readonly id: Hash; readonly bytes: Uint8Array } | undefined
   #writing: Promise<unknown> = Promise.resolve()
+  #writers = 0
 
   constructor(init: LibraryInit) {
     this.#init = init
@@ -88,13 +89,17 @@ export class Library {
     return release
   }
 
-  verify(blobs: readonly AppBlob[]): Promise<void> {
-    return this.#write(() => this.#init.appStore.verify(blobs))
+  /** Deletes those of these blobs that are damaged, so that they are fetched again. */
+  async verify(blobs: readonly AppBlob[]): Promise<void> {
+    const { appStore } = this.#init
+    for (const blob of blobs)
+      if (await appStore.isDamaged(blob)) await this.#write(() => appStore.discard(blob))
   }
 
+  /** Does not queue behind an upload, which may take hours. */
   async prune(): Promise<void> {
     const since = this.#init.time.now() - graceMs
-    if (this.#startedAt < since)
+    if (this.#startedAt < since && this.#writers === 0)
       await this.#write(() =>
         this.#keepOnly([...this.#used].flatMap(([id, { at }]) => (at > since ? id : []))),
       )
@@ -118,7 +123,8 @@ export class Library {
   }
 
   #write(work: () => Promise<void>): Promise<void> {
-    const done = this.#writing.then(work)
+    this.#writers++
+    const done = this.#writing.then(work).finally(() => this.#writers--)
     this.#writing = done.catch(() => undefined)
     return done
   }

@@ -1,5 +1,6 @@
 import { rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { AppItem } from '../../../api/app-resources.ts'
 import { openPackFiles, type Pack } from '../../../apps/pack.ts'
 import { appPaths } from '../../../apps/places.ts'
 import type { AppPorts } from '../../../apps/ports.ts'
@@ -8,6 +9,7 @@ import { releaseIn, type Submission } from '../../../apps/request.ts'
 import { type ConditionDraft, draft } from '../../../core/status/condition-log.ts'
 import { sentence } from '../../../core/status/phrases.ts'
 import { hasCode } from '../../../errors/index.ts'
+import { backoffMs } from '../../../system/backoff.ts'
 import { exists } from '../../../system/files.ts'
 import type { Controller, Pass } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
@@ -17,6 +19,7 @@ import type { Library } from './library.ts'
 
 /** How long the screen still says that a stick was pulled out too early. */
 const lingerMs = 600_000
+const installRetries = { firstMs: 30_000, maxMs: 6 * 3_600_000 }
 
 type OnProgress = (title: string, share: number) => void
 
@@ -42,6 +45,7 @@ export class Media implements Controller {
   #stick: { readonly id: string; readonly outcomes: Outcome[]; isDone: boolean } | undefined
   #condition: ConditionDraft | undefined
   #shownUntil = 0
+  readonly #install = { offers: 0, dueAt: Number.NEGATIVE_INFINITY }
 
   constructor(init: MediaInit) {
     this.#init = init
@@ -56,24 +60,28 @@ export class Media implements Controller {
     await this.#readInstallMedia(pass)
   }
 
+  /** A first installation may need nodes or CRDs that come later, so the pack is offered until it has succeeded. */
   async #readInstallMedia(pass: Pass): Promise<void> {
-    const { root, logger, exchange } = this.#init
+    const { root, logger, exchange, time } = this.#init
     const path = join(root, appPaths.media)
-    if (!(await exists(path))) return
+    if (time.now() < this.#install.dueAt || !(await exists(path))) return
     try {
-      const known = (await exchange.list()).map(({ name }) => name)
+      const items = await exchange.list()
       const pack = await openPackFiles('the install media', [path])
-      for (const submission of pack.head.apps) {
+      const requests = pack.head.apps.filter((each) => each.kind === 'request')
+      for (const submission of requests) {
+        const item = items.find(({ name }) => name === submission.request.name)
+        if (this.#install.offers > 0 && !(item?.step === 'failed' && isFirstInstallation(item))) continue
         const { isTaken, text } = await this.#outcomeOf(this.#take(pack, submission, pass.progress))
-        const isExpected =
-          isTaken || (submission.kind === 'request' && known.includes(submission.request.name))
-        if (isExpected) logger.info({ reason: 'InstallMedia' }, text)
+        if (isTaken || item !== undefined) logger.info({ reason: 'InstallMedia' }, text)
         else
           logger.warn(
             { reason: 'AppFailed' },
             `an application on the install media is not installed: ${text}`,
           )
       }
+      if ((await exchange.list()).some(isFirstInstallation))
+        return void (this.#install.dueAt = time.now() + backoffMs(installRetries, this.#install.offers++))
     } catch (error) {
       if (this.#isTemporary(error)) return
       logger.warn({ reason: 'AppFailed' }, causeOf(error))
@@ -194,4 +202,8 @@ export class Media implements Controller {
       () => undefined,
     )
   }
+}
+
+function isFirstInstallation({ serial, running }: AppItem): boolean {
+  return serial === 0 && running === null
 }

@@ -9,8 +9,8 @@ const currentMs = 120_000
 
 interface Kept {
   readonly announcement: Announcement
-  /** Whether this node has ever had the images that it should. */
-  readonly hasImported: boolean
+  /** The held releases whose images this node has had. */
+  readonly imported: readonly Hash[]
   readonly copiedOffsite: readonly Hash[]
 }
 
@@ -18,7 +18,7 @@ interface Kept {
 export class Memory {
   readonly #cache: JsonCache<Kept>
   readonly #time: Time
-  #kept: Kept = { announcement: { items: [], held: [], serials: {} }, hasImported: false, copiedOffsite: [] }
+  #kept: Kept = { announcement: { items: [], held: [], serials: {} }, imported: [], copiedOffsite: [] }
   #heardAt = Number.NEGATIVE_INFINITY
   #saving = Promise.resolve()
 
@@ -45,6 +45,7 @@ export class Memory {
     return this.#time.now() - this.#heardAt < currentMs
   }
 
+  /** The application for whose change reboots and moves of volumes wait. */
   get changing(): string | undefined {
     return this.announcement.items.find(
       ({ step }) => this.isCurrent && (step === 'backing-up' || isChanging(step)),

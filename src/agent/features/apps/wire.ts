@@ -1,4 +1,4 @@
-import type { AppItem } from '../../../api/app-resources.ts'
+import type { AppDiff, AppItem } from '../../../api/app-resources.ts'
 import { appLimits } from '../../../apps/limits.ts'
 import { hashCodec, nameCodec, versionCodec } from '../../../apps/release.ts'
 import { type Submission, submissionCodec } from '../../../apps/request.ts'
@@ -36,18 +36,19 @@ export interface Report {
   readonly details: Readonly<Record<Hash, string>>
   /** Those for which its disk is too small. */
   readonly tooLarge: readonly Hash[]
-  /** It has just joined, and should get no pods before it has the images. */
+  /** It has just joined or returned, and should get no pods before it has the images. */
   readonly isNew: boolean
 }
 
 export type Question =
   | { readonly kind: 'announce'; readonly announcement: Announcement }
   | { readonly kind: 'submit'; readonly submission: Submission; readonly isDryRun: boolean }
+  | { readonly kind: 'diff'; readonly submission: Submission }
   | { readonly kind: 'list' }
 
 const heldMax = 4 * appLimits.apps
 const message = text(appLimits.messageLength)
-const version = nullable(ownState({ release: hashCodec, version: versionCodec }))
+const version = ownState({ release: hashCodec, version: versionCodec })
 const releases = list(hashCodec, heldMax)
 
 export const itemsCodec: Codec<readonly AppItem[]> = list(
@@ -69,9 +70,10 @@ export const itemsCodec: Codec<readonly AppItem[]> = list(
       'removed',
     ),
     message,
-    wanted: version,
-    running: version,
-    previous: version,
+    wanted: nullable(version),
+    running: nullable(version),
+    previous: nullable(version),
+    isRollback: boolean,
     channel: message,
     lacking: list(message, membersMax),
     notes: list(message, appLimits.notes),
@@ -86,12 +88,26 @@ export const reportCodec: Codec<Report> = ownState({
   isNew: boolean,
 })
 
+export const diffCodec: Codec<Omit<AppDiff, 'apiVersion' | 'kind'>> = ownState({
+  from: nullable(version),
+  to: version,
+  items: list(
+    ownState({
+      action: oneOf('add', 'change', 'prune', 'keep'),
+      object: message,
+      fields: list(message, appLimits.diffFields + 1),
+    }),
+    appLimits.diffObjects,
+  ),
+})
+
 export const questionCodec: Codec<Question> = tagged<'kind', Question>('kind', {
   announce: ownState({
     kind: oneOf('announce'),
     announcement: ownState({ items: itemsCodec, held: releases, serials: dictionary(integer(), 1_024) }),
   }),
   submit: ownState({ kind: oneOf('submit'), submission: submissionCodec, isDryRun: boolean }),
+  diff: ownState({ kind: oneOf('diff'), submission: submissionCodec }),
   list: ownState({ kind: oneOf('list') }),
 })
 

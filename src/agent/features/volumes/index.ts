@@ -28,6 +28,8 @@ export interface VolumesFeature extends Serving<'volumes'> {
   readonly items: () => readonly VolumeItem[]
   /** For one attempt to leave. Undefined if this node neither saves nor moves any volume. */
   readonly evacuate: (drainMs: number) => Evacuator | undefined
+  /** Describes the move or restore that is under way in these namespaces. Throws ERR_NOT_READY. */
+  readonly operationIn: (namespaces: readonly string[]) => Promise<string | undefined>
   /** Backs up the volumes of a namespace now, and waits. Empty if the site backs up none. Throws ERR_VOLUME. */
   readonly backUpNamespace: (
     namespace: string,
@@ -37,7 +39,7 @@ export interface VolumesFeature extends Serving<'volumes'> {
 }
 
 /** Knows the local volumes. The code that saves and moves them is loaded once there are any. */
-export function volumesFeature(context: Context): VolumesFeature {
+export function volumesFeature(context: Context, changingApp: () => string | undefined): VolumesFeature {
   const { root, config, kubernetes, time, view } = context
   const cache = new JsonCache<readonly LocalVolume[]>(join(root, config.stateDirectory, 'volumes.json'))
   const inventory = new VolumeInventory({ ...context, volumes: kubernetes.volumes, cache })
@@ -47,7 +49,7 @@ export function volumesFeature(context: Context): VolumesFeature {
     const blocker = blockerOf(context)
     if (blocker) throw failure(blocker.detail, blocker.remedy)
     loading ??= import('./protection/index.ts').then(({ startProtection }) =>
-      startProtection(context, inventory),
+      startProtection({ ...context, changingApp }, inventory),
     )
     loading.catch(() => (loading = undefined))
     return (loaded = await loading)
@@ -116,6 +118,7 @@ export function volumesFeature(context: Context): VolumesFeature {
         finish: async (work) => (await open()).finish(work),
       }
     },
+    operationIn: async (namespaces) => (isUsed() ? (await load()).operationIn(namespaces) : undefined),
     backUpNamespace: async (namespace, signal, report = () => undefined) => {
       if (!blockerOf(context)) await inventory.current()
       return isUsed() ? (await load()).backUp({ namespace }, { signal, report }).catch(explain) : []

@@ -122,7 +122,18 @@ export class Driver {
         )
       else if (source !== 'disk') await this.#stage(operation, item, source, true, work)
     }
+    await this.#awaitApplication(work)
     await this.#awaitBudgets(operation, work)
+  }
+
+  /** Ending its pods would fail a good release. A later change of these volumes' application waits in turn. */
+  async #awaitApplication({ signal, report }: Work): Promise<void> {
+    const { changingApp, time } = this.#parts
+    while (changingApp() !== undefined) {
+      report(`waiting for the change of the application ${changingApp()}`)
+      await time.sleep(podsPollMs, signal)
+      signal.throwIfAborted()
+    }
   }
 
   /** Like a drain, it goes on when the time is over. */

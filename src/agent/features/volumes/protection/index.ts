@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { VolumeItem } from '../../../../api/site-resources.ts'
 import type { VolumeBackup, VolumeSelection } from '../../../../api/volume-resources.ts'
@@ -13,6 +14,7 @@ import { requireCatalog } from './catalog.ts'
 import { Copies } from './copies.ts'
 import { Departure } from './departure.ts'
 import { Directories } from './directories.ts'
+import { describe, Journal } from './journal.ts'
 import { localSteps } from './local-steps.ts'
 import { type Messages, type Report, schemas, selectionSchema } from './messages.ts'
 import { Operations } from './operations.ts'
@@ -34,7 +36,10 @@ const measureEveryMs = 900_000
 const serverMs = 120_000
 
 /** Loads this node's repositories, and starts the controllers. */
-export async function startProtection(context: Context, inventory: Inventory): Promise<Protection> {
+export async function startProtection(
+  context: Context & Pick<Parts, 'changingApp'>,
+  inventory: Inventory,
+): Promise<Protection> {
   const ports = await context.openVolumes!()
   const settings = context.config.volumes ?? volumeDefaults
   const store = new RepositoryStore({ ...context, ...ports, settings })
@@ -144,6 +149,14 @@ export class Protection {
     return survey
       ? presentVolumes(items, { survey, volumes: inventory.known ?? [], now: time.wallMs() / 1_000, isAlone })
       : items
+  }
+
+  async operationIn(namespaces: readonly string[]): Promise<string | undefined> {
+    const operation = await new Journal(this.#parts.objects).read()
+    if (operation === undefined || operation.phase === 'done') return undefined
+    return operation.items.some(({ claim }) => namespaces.includes(dirname(claim)))
+      ? describe(operation)
+      : undefined
   }
 
   /** Asks all reachable nodes. */

@@ -26,4 +26,6 @@ export interface Parts
   /** By the name of a volume: for its directories, and for all of its repositories. */
   readonly locks: Locks
   readonly precedence: Precedence
+  /** The application that is between two versions. */
+  readonly changingApp: () => string | undefined
 }
