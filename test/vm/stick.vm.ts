@@ -1,22 +1,24 @@
-// Proves on a real kernel that a machine finds a FAT stick by its label, shows its progress, and upgrades from it.
+// Proves on a real kernel that a machine finds a USB stick by its label, shows its progress, and upgrades from it.
+// Also that the agent's sandbox lets restic back up and restore a volume, with systemd and cgroup v2.
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { stickLabel } from '../../src/apps/places.ts'
 import { thisProgram } from '../../src/system/this-program.ts'
 import { testImageKey } from '../support/image-key.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { isoOf, versionOf } from './support/images.ts'
-import { mustExec, reached, vmUntil, withVms } from './support/machines.ts'
+import { mustExec, reached, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
+import { runInSandbox } from './support/sandbox.ts'
 import { becomesGood } from './support/slots.ts'
+import { plugIn } from './support/stick.ts'
 
 it.skipIf(isSkipped)(
-  `one machine takes a stick${skipNote}`,
+  `one machine takes a stick, and backs up a volume${skipNote}`,
   async () => {
     const next = isoOf('b')
-    await withVms({ name: 'stick', nodes: 1, iso: isoOf('a') }, async (lab) => {
+    await withVms({ name: 'stick', nodes: 1, iso: isoOf('a'), hasUsb: true }, async (lab) => {
       await becomesGood(lab, 'm1', 'a', 2)
       await reached(lab, 'ready', 480)
       const cwd = join(lab.state.directory, 'folder')
@@ -30,33 +32,18 @@ it.skipIf(isSkipped)(
         'site.yaml': await mustExec(lab, 'm1', ['muster', 'config', 'site']),
         'rollout.json': await mustExec(lab, 'm1', ['muster', 'rollout', 'status', '-o', 'json']),
       }
-      mkdirSync(cwd)
+      mkdirSync(join(cwd, 'stick'), { recursive: true })
       for (const [name, content] of Object.entries(files))
         writeFileSync(join(cwd, name), content, { mode: 0o600 })
-      const run = ([program, ...words]: readonly string[]): Buffer =>
-        execFileSync(program!, words, { cwd, env: { ...process.env, MUSTER_SITE: cwd } })
-      run([...thisProgram(), 'stick', '.', '--image', next])
-      run([
-        'mkfs.vfat',
-        '-F',
-        '32',
-        '-n',
-        stickLabel,
-        '-C',
-        'stick.img',
-        `${Math.ceil(statSync(next).size / 1_024) + 65_536}`,
-      ])
-      run(['mcopy', '-i', 'stick.img', 'muster.000', '::'])
-      await lab.insert('m1', join(cwd, 'stick.img'), 'scsi-hd')
-      const verdict = await vmUntil(
-        lab,
-        'the stick may go',
-        900,
-        async () => /USB stick: (.*) You can remove/.exec(lab.console('m1'))?.[1],
-      )
+      const [program, ...words] = [...thisProgram(), 'stick', 'stick', '--image', next]
+      execFileSync(program, words, { cwd, env: { ...process.env, MUSTER_SITE: cwd } })
+      const verdict = await plugIn(lab, 'm1', join(cwd, 'stick'))
       expect(verdict).toBe(`The site has accepted OS image ${versionOf('b')}.`)
       expect(lab.console('m1')).toContain('USB stick: Leave the stick in. Copying')
       await becomesGood(lab, 'm1', 'b', 3)
+
+      const probe = new URL('support/volume-probe.ts', import.meta.url)
+      expect(await runInSandbox(lab, 'm1', probe)).toBe('restored\n')
     })
   },
   3_600_000 * timeFactor,

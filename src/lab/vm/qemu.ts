@@ -79,17 +79,19 @@ export const guestAgentPort = 'guest'
 
 /** Name of the SCSI bus for ISOs. */
 const mediaBus = 'media'
+const usbBus = 'usb'
 
-/** Monitor commands that insert an ISO into an additional drive of a running machine. */
+/** Monitor commands that give a running machine an ISO in an additional drive, or a USB stick. */
 export function insertOrders(
   name: string,
-  iso: string,
-  driver = 'scsi-cd',
+  image: string,
+  kind: 'cd' | 'stick',
 ): { execute: string; arguments: object }[] {
-  const file = { driver: 'file', filename: iso, 'read-only': true }
+  const file = { driver: 'file', filename: image, 'read-only': true }
+  const [driver, bus] = kind === 'cd' ? ['scsi-cd', mediaBus] : ['usb-storage', usbBus]
   return [
     { execute: 'blockdev-add', arguments: { driver: 'raw', 'node-name': name, 'read-only': true, file } },
-    { execute: 'device_add', arguments: { driver, bus: `${mediaBus}.0`, drive: name, id: name } },
+    { execute: 'device_add', arguments: { driver, bus: `${bus}.0`, drive: name, id: name } },
   ]
 }
 
@@ -159,6 +161,7 @@ export function qemuArguments(
     // Resets a machine that hangs, as a hardware watchdog does.
     ...device({ '': 'i6300esb' }),
     ...['-action', 'watchdog=reset'],
+    ...(settings.hasUsb ? device({ '': 'qemu-xhci', id: usbBus }) : []),
   ]
 }
 

@@ -39,6 +39,8 @@ export interface MachineSettings {
   readonly accelerator: Accelerator
   /** Set if the firmware has Secure Boot, and each machine a TPM 2.0. */
   readonly isSecure?: boolean
+  /** A controller for USB sticks. */
+  readonly hasUsb?: boolean | undefined
   /** Firmware code, and the variables that a new machine starts with. */
   readonly firmware: { readonly code: string; readonly variables: string }
 }

@@ -28,7 +28,7 @@ import { openFile, scratchDirectory } from '../../system/disposable.ts'
 import { isoArchitecture } from './iso-architecture.ts'
 
 /** Options of a new lab of machines. */
-export interface VmOptions extends Pick<MachineSettings, 'dataDiskBytes' | 'sshPort'> {
+export interface VmOptions extends Pick<MachineSettings, 'dataDiskBytes' | 'sshPort' | 'hasUsb'> {
   readonly name?: string
   readonly nodes?: number
   /** Number of machines that found the cluster; default: all of them. */
@@ -101,6 +101,7 @@ export async function startVms(options: VmOptions): Promise<VmState> {
       diskBytes: options.diskBytes ?? vmDefaults.diskMiB * 2 ** 20,
       dataDiskBytes: options.dataDiskBytes,
       sshPort: options.sshPort,
+      hasUsb: options.hasUsb,
       memoryMiB: options.memoryMiB ?? memoryNeeded(options.iso),
       architecture,
       accelerator,

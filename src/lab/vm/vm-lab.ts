@@ -192,10 +192,10 @@ export class VmLab {
     await monitor(this.#poweredPaths(machine).monitor, [shot])
   }
 
-  /** Inserts an ISO, or a disk, into an additional drive of a running machine. It stays there until the power is cut. */
-  async insert(machine: string, iso: string, drive?: 'scsi-hd'): Promise<void> {
+  /** Gives a running machine an ISO in an additional drive, or a USB stick. It stays there until the power is cut. */
+  async insert(machine: string, image: string, kind: 'cd' | 'stick' = 'cd'): Promise<void> {
     const name = `medium${randomBytes(4).toString('hex')}`
-    await monitor(this.#poweredPaths(machine).monitor, insertOrders(name, iso, drive))
+    await monitor(this.#poweredPaths(machine).monitor, insertOrders(name, image, kind))
   }
 
   /** Ends the lab and leaves nothing behind. */
