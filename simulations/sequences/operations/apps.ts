@@ -113,14 +113,8 @@ export const apps = {
   },
 
   async 'app rollback'(owner: Owner) {
-    const { running, previous } = await arrange(owner, 'previous')
-    const isRolledBack = running.localeCompare(previous, 'en', { numeric: true }) < 0
-    await attempt(
-      owner,
-      'app rollback shop',
-      isRolledBack ? { running, previous } : { running: previous, previous: running },
-      owner.step,
-    )
+    const { previous } = await arrange(owner, 'previous')
+    await attempt(owner, 'app rollback shop', { running: previous, previous: '' }, owner.step)
   },
 
   async 'app remove'(owner: Owner) {
