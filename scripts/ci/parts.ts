@@ -65,7 +65,8 @@ export const ciStages: readonly Stage[] = [
 /** These only compute, so they run beside all stages of CI, and get the time that those leave. */
 export const ciSearches: readonly Part[] = [
   { name: 'sequences', argv: ['npm', 'run', 'sequences', '--', '--pairs'] },
-  seeds('hostile', 300),
+  { name: 'shop', argv: ['npm', 'run', 'sequences', '--', '--shop', '--seeds', '20'] },
+  seeds('hostile', 200),
   seeds('beyond-premise', 60),
   seeds('disasters', 60, 3),
   seeds('clocks', 60, 3),
@@ -82,12 +83,14 @@ export const longParts: readonly Part[] = [
   { name: 'long-tools', argv: ['node', 'scripts/install-test-tools.ts', '--long'] },
   { name: 'explorer', argv: ['npm', 'run', 'explore'] },
   { name: 'mutants', argv: ['npm', 'run', 'sim', '--', '--mutants'] },
+  { name: 'shop-pairs', argv: ['npm', 'run', 'sequences', '--', '--shop', '--pairs'] },
   { name: 'sequence-mutants', argv: ['npm', 'run', 'sequences', '--', '--mutants'] },
   ...presets.map((faults) => ({
     ...seeds(faults, faults === 'hostile' ? 2_000 : 300),
     name: `long-sim-${faults}`,
   })),
   tests('long-lab', 'test:lab', filesOf('lab').filter(isLeftOut)),
+  tests('long-application', 'test:lab', [application], exhaustive),
   tests('life-with-pods', 'test:lab', ['test/lab/life.lab.ts'], ['env', 'MUSTER_TEST_PODS=1']),
   tests('long-vm', 'test:vm', filesOf('vm'), exhaustive),
 ]

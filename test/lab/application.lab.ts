@@ -3,6 +3,7 @@
 // reported ready for a minute without DNS. Needs root. One step, on a site that stays for the next run:
 //
 //   MUSTER_TEST_KEEP=shop npm run test:lab -- test/lab/application.lab.ts -t 'bootstrap|rekey'
+import { isExhaustive } from '../support/sample.ts'
 import {
   applyBroken,
   checkNewNode,
@@ -13,7 +14,9 @@ import {
 import { shopScenario } from './application/scenario.ts'
 import { steps } from './application/steps.ts'
 
-const { bootstrap: _, ...later } = steps
+// Three later steps cut the power too, so CI does it to one node only.
+const leftOut = isExhaustive ? /^bootstrap/ : /^bootstrap|(second|third) node$/
+const later = Object.fromEntries(Object.entries(steps).filter(([title]) => !leftOut.test(title)))
 const replacement = 'replacement from the first ISO'
 
 // A second application comes as signed releases, and goes through the same steps.
