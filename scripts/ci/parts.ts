@@ -66,7 +66,7 @@ export const ciStages: readonly Stage[] = [
 export const ciSearches: readonly Part[] = [
   { name: 'sequences', argv: ['npm', 'run', 'sequences', '--', '--pairs'] },
   { name: 'shop', argv: ['npm', 'run', 'sequences', '--', '--shop', '--seeds', '20'] },
-  seeds('hostile', 200),
+  seeds('hostile', 300),
   seeds('beyond-premise', 60),
   seeds('disasters', 60, 3),
   seeds('clocks', 60, 3),
