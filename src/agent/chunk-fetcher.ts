@@ -38,6 +38,8 @@ export interface ChunkFetcherInit {
   /** Asked before the peers: this node's own disk, or a registry. */
   readonly origin?: ((chunk: Hash) => Promise<Uint8Array | undefined>) | undefined
   readonly time: Time
+  /** The chunks of each stream that may be in flight or in memory. */
+  readonly chunksAhead?: number
 }
 
 /**
@@ -87,7 +89,7 @@ export class ChunkFetcher {
       return bytes
     }
     try {
-      yield* ahead(chunksAheadMax, get)(chunks)
+      yield* ahead(this.#init.chunksAhead ?? chunksAheadMax, get)(chunks)
     } finally {
       ended.abort()
     }

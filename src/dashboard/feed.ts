@@ -64,6 +64,11 @@ async function follow(
     facts = { ...facts, ...change }
     if (facts.site !== undefined && options.signal?.aborted !== true) show({ ...facts, site: facts.site })
   }
+  const listVolumes = (): void =>
+    void client
+      .volumes(options)
+      .then(({ items }) => update({ volumes: items }))
+      .catch(() => undefined)
   const followSite = async (): Promise<void> => {
     let backupsKey = ''
     for await (const site of client.watchSite(options)) {
@@ -71,19 +76,20 @@ async function follow(
       const pending = site.pending.map((one) => ({ ...one, fingerprint: fingerprint(one.nodeId) }))
       update({ site: { ...site, pending } })
       const key = JSON.stringify([site.backups?.latest, Math.floor(site.now / backupsEveryMs)])
-      if (key === backupsKey || site.backups === null) continue
+      if (key === backupsKey) continue
       backupsKey = key
+      listVolumes()
+      if (site.backups === null) continue
       // It asks other nodes, which must not delay the site. After a failure, the previous list stays.
       client
         .backups(options)
         .then(({ items }) => update({ backups: items }))
-        .then(() => client.volumes(options))
-        .then(({ items }) => update({ volumes: items }))
         .catch(() => undefined)
     }
   }
   const followEvents = async (): Promise<void> => {
     for await (const { items, gaps } of client.watchEvents({ limit: eventsShownMax }, options)) {
+      if (items.some(({ code, message }) => /volume/i.test(code + message))) listVolumes()
       const events = [...facts.events, ...items].toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
       update({
         events: events.slice(-eventsShownMax),

@@ -1,8 +1,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { EventView, SiteView } from '../../site-view/view.ts'
+import { type EventView, type SiteView, volumeTitles } from '../../site-view/view.ts'
 import { Ago, Card, Empty, matches, Search } from './parts.tsx'
-import { volumeTitles } from '../../site-view/view.ts'
 
 export function EventList(props: {
   readonly events: readonly EventView[]

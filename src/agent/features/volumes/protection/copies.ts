@@ -17,6 +17,8 @@ const holdersWanted = 2
 const patienceMs = 30_000
 /** Files are offered as peers ask for them, so that the agent's memory does not grow with the backups. */
 const offersMax = 128
+/** Several files travel at once. Chunks that wait long outlive V8's young generation, and are freed late. */
+const chunksAhead = 3
 
 /** Brings repositories to other nodes and off-site, and fetches them from there. */
 export class Copies {
@@ -50,7 +52,7 @@ export class Copies {
   sourceAt(node: NodeId, id: string, work: Work): FileSource {
     const { peers, self } = this.#parts
     const origin = node === self ? (chunk: Hash) => this.readChunk(chunk) : undefined
-    const fetcher = new ChunkFetcher({ ...this.#parts, sources: () => [node], origin }, 'stored')
+    const fetcher = new ChunkFetcher({ ...this.#parts, sources: () => [node], origin, chunksAhead }, 'stored')
     return async function* (name) {
       yield* fetcher.file(
         await peers.ask(node, 'offer', { id, name }, work, patienceMs),
