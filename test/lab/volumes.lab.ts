@@ -98,7 +98,13 @@ async function leave(): Promise<void> {
   const host = database.databaseHost(lab)
   await lab.add()
   await whole()
-  await database.keepsRows(lab, () => database.succeed(lab, ['muster', 'node', 'leave'], '', host))
+  await database.keepsRows(lab, async () => {
+    assert.doesNotMatch(
+      await database.succeed(lab, ['sh', '-c', 'muster node leave 2>&1'], '', host),
+      /strand/,
+    )
+    return ''
+  })
   assert.notEqual(database.databaseHost(lab), host)
   await lab.cutPower(host)
 }

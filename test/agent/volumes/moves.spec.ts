@@ -152,6 +152,16 @@ it('moves a volume again that has come back during the drain, and reports the la
   ])
 })
 
+it('repeats a move that has failed once before its node leaves', async () => {
+  const evacuate = vi.fn<() => Promise<void>>().mockRejectedValue(new Error('busy'))
+  await new Departure({
+    peers: peersOf([a, b]),
+    inventory: { current: async () => [volumeOn(a)] },
+    evacuate,
+  } as never).move(work)
+  expect(evacuate).toHaveBeenCalledTimes(2)
+})
+
 it('records the node of a volume that has none, but not on the word of another', async () => {
   const { survey, operations, objects } = newSite({ ...volumeOn(a), writers: {} })
   survey.directories.push(directoryOn(b, 0), directoryOn(a, 0))

@@ -1,5 +1,5 @@
 // Proves that backups go on, and stay usable, after a move, a failed check, a damaged pack or a pause that is too short.
-import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { createReadStream, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { runProgram } from '../../../src/adapters/exec.ts'
@@ -81,7 +81,10 @@ async function newMachine(volume = volumeOn(self, 1)) {
     precedence: new Precedence(time),
     peers: peersOf([self, other], {
       operators: [],
-      ask: () => protection.responders.report(null, work, self.id),
+      ask: async (_: string, kind: string) =>
+        kind === 'catalog'
+          ? taker.current(name)?.catalog?.signed
+          : protection.responders.report(null, work, self.id),
     }),
     inventory: { known: [volume], current: async () => [volume] },
     unseal: async () => '',
@@ -90,7 +93,7 @@ async function newMachine(volume = volumeOn(self, 1)) {
   await store.load()
   write(join(root, volume.path, 'rows'))
   const copies = new Copies(all as never)
-  const taker = new Taker(all as never, copies)
+  const taker: Taker = new Taker(all as never, copies)
   let protection: Protection
   const heldCopy = () => {
     const catalog = catalogOf(other, 0)
@@ -106,7 +109,7 @@ async function newMachine(volume = volumeOn(self, 1)) {
     directories,
     copies,
     heldCopy,
-    ban: (id: string) => Object.assign(all.peers, { banned: [id] }),
+    peers: all.peers,
     steps: localSteps(all as never, taker, copies),
     current: () => taker.current(name),
     backups: () =>
@@ -162,8 +165,8 @@ it("backs up beside the previous node's repository, and drops that only for lack
 })
 
 it('changes the password once after any ban', async () => {
-  const { take, ban, store } = await withCheckDue()
-  ban('thief')
+  const { take, peers, store } = await withCheckDue()
+  Object.assign(peers, { banned: ['thief'] })
   for (const _ of [1, 2]) await take()
   expect(store.all.map(({ catalog }) => catalog?.snapshots.length)).toEqual([1, 2])
 })
@@ -194,6 +197,20 @@ it('lets restic try a repository that has lost a pack', async () => {
   tools.restore.mockRejectedValueOnce(new Error('it needs that pack'))
   await expect(steps.stage(request, work, self.id)).rejects.toThrow('no intact copy')
   await expect(steps.stage(request, work, self.id)).resolves.toBeNull()
+})
+
+it('stages the draft of a move although backups follow it', async () => {
+  const [source, target] = [await newMachine(), await newMachine()]
+  const draft = await source.take('draft')
+  const { catalog } = await source.take()
+  Object.assign(target.peers, { all: [{ ...other, isConnected: true }], ask: async () => catalog })
+  target.copies.sourceAt = () => (file) => createReadStream(join(source.current()!.path, file))
+  await target.steps.stage(
+    { ...draft, path: pathOf(2), password: '', credentials: '', isFinal: false },
+    work,
+    self.id,
+  )
+  expect(existsSync(join(target.store.all[0]!.path, 'snapshots', draft.snapshot))).toBe(true)
 })
 
 it('gives earlier data its new name, also twice', async () => {

@@ -15,6 +15,8 @@ export interface Snapshot {
   readonly directory: string
   /** `transit` only takes data to another node, and is no backup. */
   readonly kind: 'scheduled' | 'requested' | 'transit'
+  /** The first pass of a move, which its target may be copying. */
+  readonly isDraft?: boolean | undefined
 }
 
 /** What never changes in a restic repository. It has one volume and one writer, so no node can alter another's backups. */
@@ -79,6 +81,7 @@ const content = z.object({
       bytes: count,
       directory: z.string().regex(directoryPattern),
       kind: z.enum(['scheduled', 'requested', 'transit']),
+      isDraft: z.boolean().optional(),
     }),
   ),
   list: z.tuple([z.string().regex(/^lists\/[0-9a-f]{64}$/), count.max(listBytesMax)]),

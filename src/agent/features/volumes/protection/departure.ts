@@ -3,7 +3,9 @@ import { type Evacuator, faultOf, type Work } from '../work.ts'
 import type { Parts } from './parts.ts'
 
 /** Two nodes that cannot be cordoned must not pass a volume to and fro forever. */
-const movesMax = 3
+const movesMax = 4
+/** A move may fail for a passing reason, and the node takes the volume with it. */
+const attemptsMax = 2
 
 interface DepartureInit extends Pick<Parts, 'inventory' | 'peers'> {
   /** Without a claim, it only waits for a volume that is on its way here. */
@@ -27,7 +29,11 @@ export class Departure implements Evacuator {
     const { peers, evacuate } = this.#init
     const isDue = ({ name, node, path }: LocalVolume): boolean => {
       const tries = this.#tried.filter((one) => one.name === name)
-      return node === peers.own?.name && tries.length < movesMax && !tries.some((one) => one.path === path)
+      return (
+        node === peers.own?.name &&
+        tries.length < movesMax &&
+        tries.filter((one) => one.path === path).length < attemptsMax
+      )
     }
     this.#isMoving = true
     for (;;) {

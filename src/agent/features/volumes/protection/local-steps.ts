@@ -1,23 +1,19 @@
-import { dirname } from 'node:path'
-import { directoryOf, type LocalVolume, type S3Credentials } from '../../../../core/model/volumes.ts'
-import { failure, faultOf, spaceAt, watched, type Work } from '../work.ts'
+import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import { failure, type Work } from '../work.ts'
 import { requireCatalog } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import { pathAt } from './directories.ts'
 import type { Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
 import type { Responders } from './peers.ts'
-import { isLostFile } from './repository.ts'
-import { urgentFree } from './store.ts'
+import { stage } from './stage.ts'
 import type { Taker } from './taker.ts'
 
 type Step = 'draft' | 'release' | 'share' | 'stage' | 'settle'
 
-const roomCheckMs = 1_000
-
 /** What a node does to its own disk for a move or a restore. Only a server may ask: it can reach any volume through a pod. */
 export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Responders, Step> {
-  const { peers, locks, inventory, directories, tools, store, unseal, logger, time, settings } = parts
+  const { peers, locks, inventory, directories, tools, store, logger } = parts
   const nameOf = (path: string): string => directoryOf(path).volume
   const step =
     <K extends Step>(
@@ -67,53 +63,7 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
     ),
     stage: step<'stage'>(
       ({ path, catalog }) => [nameOf(path), requireCatalog(catalog, parts.crypto).volume],
-      async ({ path, isFinal, ...body }, work) => {
-        const catalog = requireCatalog(body.catalog, parts.crypto)
-        const snapshot = catalog.snapshots.find(({ id }) => id === body.snapshot)
-        if (snapshot === undefined) throw failure('the catalog does not name the backup')
-        const { volume, generation } = directoryOf(path)
-        if (
-          catalog.volume === volume &&
-          catalog.snapshots.some(({ directory }) => directoryOf(directory).generation >= generation)
-        )
-          throw failure('the catalog names later data than the cluster knows', 'Retry.')
-        const password = await unseal(body.password)
-        const credentials = body.credentials
-          ? (JSON.parse(await unseal(body.credentials)) as S3Credentials)
-          : undefined
-        const checkRoom = async (): Promise<void> => {
-          const { spare } = await spaceAt(
-            directories.onDisk('staged', path),
-            urgentFree(settings.keepFree),
-          ).catch(() => ({ spare: 0 }))
-          if (spare < 0)
-            throw failure(
-              `${dirname(path)} is almost full`,
-              'Free some space, or choose another node with --to.',
-            )
-        }
-        const attempt = async (isThorough: boolean, isPartial = false): Promise<void> => {
-          work.report(`copying ${catalog.claim} to ${peers.own?.name}`)
-          const repository = await copies.complete(catalog, work, {
-            need: 'urgent',
-            isThorough,
-            isPartial,
-            credentials,
-          })
-          work.report(`restoring ${catalog.claim} on ${peers.own?.name}`)
-          await watched({ time, everyMs: roomCheckMs, signal: work.signal }, checkRoom, (signal) =>
-            directories.stage(path, { path: repository.path, password }, snapshot, isFinal, signal),
-          )
-        }
-        // The second attempt replaces damaged files from other copies. The third finds out whether this backup needs them.
-        await attempt(false)
-          .catch(() => attempt(true))
-          .catch(async (error: unknown) => {
-            if (!isLostFile(faultOf(error))) throw error
-            await attempt(true, true).catch(() => Promise.reject(error))
-          })
-        return null
-      },
+      (body, work) => stage(parts, copies, body, work),
     ),
     settle: step<'settle'>(
       ({ path }) => [nameOf(path)],

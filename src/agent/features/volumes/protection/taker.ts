@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { readFile, rename } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { wrapFileKey } from '../../../../components/volumes.ts'
-import { policyOf, retained } from '../../../../core/backups/volume-policy.ts'
+import { daySeconds, policyOf, retained } from '../../../../core/backups/volume-policy.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import type { LocalVolume, OpenRepository, SnapshotJob, VolumeUser } from '../../../../core/model/volumes.ts'
 import { exists, syncPath } from '../../../../system/files.ts'
@@ -116,6 +116,7 @@ export class Taker {
           clock: store.clock,
           directory: basename(volume.path),
           kind: isBackup ? (purpose === 'scheduled' ? purpose : 'requested') : 'transit',
+          ...(purpose === 'draft' && { isDraft: true }),
         })
         taken.push({ catalog, snapshot: id })
         if (purpose === 'draft') this.#draftedAt.set(volume.name, pass.takenAt)
@@ -221,7 +222,8 @@ export class Taker {
     const before = repository.catalog!
     const all = [...before.snapshots, ...(added ? [added] : [])]
     const kept = retained(backupsIn({ snapshots: all }), store.clock)
-    const snapshots = all.filter((one) => kept.includes(one) || one === all.at(-1))
+    const draft = all.findLast(({ isDraft, clock }) => isDraft && store.clock - clock < daySeconds)
+    const snapshots = all.filter((one) => kept.includes(one) || one === draft || one === all.at(-1))
     return (await repository.publish({ ...before, network: peers.network, snapshots }, crypto)).signed
   }
 
