@@ -4,7 +4,7 @@ import { basename, join } from 'node:path'
 import { wrapFileKey } from '../../../../components/volumes.ts'
 import { daySeconds, policyOf, retained } from '../../../../core/backups/volume-policy.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
-import type { LocalVolume, OpenRepository, SnapshotJob, VolumeUser } from '../../../../core/model/volumes.ts'
+import type { LocalVolume, OpenRepository, SnapshotJob } from '../../../../core/model/volumes.ts'
 import { exists, syncPath } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { failure, faultOf, watched, type Work } from '../work.ts'
@@ -13,23 +13,12 @@ import type { Copies } from './copies.ts'
 import { Hooks } from './hooks.ts'
 import type { Taken } from './messages.ts'
 import type { Parts } from './parts.ts'
+import { type Purpose, takePasses } from './passes.ts'
 import { isLostFile, type Repository } from './repository.ts'
 
 const roomCheckMs = 1_000
-/** Each reads what has changed during the one before. */
-const draftsMax = 3
 /** Linux writes a dirty page back after about 30 s. */
 const writebackSeconds = 120
-
-/** `draft` and `final` are the two passes of a move: while the pods run, and of the directory that it holds. */
-export type Purpose = 'scheduled' | 'requested' | 'draft' | 'final'
-
-interface Pass {
-  /** Why there is only a draft, on which the next attempt builds. */
-  readonly error?: Error
-  readonly takenAt: number
-  readonly snapshots: readonly { readonly id: string; readonly bytes: number }[]
-}
 
 /** Writes this node's own repositories. In a volume, it changes only access times. Callers hold the locks of the volumes. */
 export class Taker {
@@ -90,7 +79,7 @@ export class Taker {
       const repository = (await this.#usable(volume.name, work)) ?? (await this.#create(volume, work))
       const last = repository.catalog!.snapshots.at(-1)
       // Operators name a backup by its second.
-      if (last?.kind !== 'transit' && last?.takenAt === this.#second())
+      if (last?.kind !== 'transit' && last?.takenAt === Math.floor(time.wallMs() / 1_000))
         await time.sleep(1_000 - (time.wallMs() % 1_000))
       repositories.push(repository)
       const parent = (await this.#mayTrustTimes(volume, directory, purpose)) ? last?.id : undefined
@@ -102,7 +91,7 @@ export class Taker {
     }
     try {
       const pass = await watched({ time, everyMs: roomCheckMs, signal: work.signal }, checkRoom, (signal) =>
-        this.#snapshot(volumes, jobs, purpose, signal),
+        takePasses({ ...this.#parts, hooks: this.#hooks }, volumes, jobs, purpose, signal),
       )
       const taken: Taken[] = []
       for (const [at, volume] of volumes.entries()) {
@@ -225,77 +214,5 @@ export class Taker {
     const draft = all.findLast(({ isDraft, clock }) => isDraft && store.clock - clock < daySeconds)
     const snapshots = all.filter((one) => kept.includes(one) || one === draft || one === all.at(-1))
     return (await repository.publish({ ...before, network: peers.network, snapshots }, crypto)).signed
-  }
-
-  /** Drafts read while the pods run. The last pass, while they are frozen, reads only the files that changed since. */
-  async #snapshot(
-    volumes: readonly LocalVolume[],
-    jobs: readonly SnapshotJob[],
-    purpose: Purpose,
-    signal: AbortSignal,
-  ): Promise<Pass> {
-    const { tools, logger, time } = this.#parts
-    const policies = volumes.map(({ annotations }) => policyOf(annotations))
-    const paused = volumes.filter((_, at) => policies[at]!.pauseSeconds > 0)
-    const seconds = Math.max(...policies.map(({ pauseSeconds }) => pauseSeconds))
-    const claims = volumes.map(({ claim }) => claim).join(', ')
-    const usersOf = async (some: readonly LocalVolume[]): Promise<readonly VolumeUser[]> =>
-      (await tools.users()).filter((user) => some.some(({ name }) => user.volumes.includes(name)))
-    const pass = async (
-      some: readonly SnapshotJob[],
-      users: readonly VolumeUser[],
-      isDraft = false,
-    ): Promise<Pass | undefined> => {
-      const takenAt = this.#second()
-      const snapshots = await tools.snapshot(some, {
-        signal,
-        isDraft,
-        ...(users.length > 0 && { pause: { users, seconds } }),
-      })
-      return snapshots === 'too-slow' ? undefined : { takenAt, snapshots }
-    }
-    if (purpose === 'draft') return (await pass(jobs, [], true))!
-    let draft: Pass | undefined
-    const next = (): readonly SnapshotJob[] =>
-      jobs.map((job, at) => ({
-        ...job,
-        parent: policies[at]!.rereads ? undefined : (draft?.snapshots[at]!.id ?? job.parent),
-      }))
-    const giveUp = (): Pass => {
-      const error = failure(
-        `the files of ${claims} are too many, or those that change too large, for a pause of ${seconds} s`,
-        'Allow more with the annotation muster/backup-pause, or set that to 0s and write a dump in muster/backup-pre.',
-      )
-      if (draft === undefined) throw error
-      return { ...draft, error }
-    }
-    let needsDraft = (await usersOf(paused)).length > 0
-    for (let round = 0; needsDraft && round < draftsMax; round++) {
-      const [startedAt, takenAt] = [time.now(), this.#second()]
-      const snapshots = []
-      for (const job of next()) snapshots.push(...(await pass([job], [], true))!.snapshots)
-      draft = { takenAt, snapshots }
-      needsDraft = time.now() - startedAt > seconds * 1_000
-    }
-    // A frozen pass may be faster, so one that was asked for is tried.
-    if (needsDraft && purpose === 'scheduled') return giveUp()
-    return this.#hooks.around(volumes, await usersOf(volumes), async () => {
-      const users = await usersOf(paused)
-      const startedAt = time.now()
-      const result = await pass(next(), users)
-      if (result === undefined) return giveUp()
-      if (users.length > 0)
-        logger.info(
-          { reason: 'VolumePaused' },
-          `paused the pods of ${claims} for ${time.now() - startedAt} ms`,
-        )
-      if ((await usersOf(paused)).some(({ uid }) => !users.some((user) => user.uid === uid)))
-        throw failure(`a pod of ${claims} started during its backup`, 'Retry.')
-      return result
-    })
-  }
-
-  #second(): number {
-    return Math.floor(this.#parts.time.wallMs() / 1_000)
   }
 }
