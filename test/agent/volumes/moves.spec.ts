@@ -340,6 +340,19 @@ it('keeps the survey that began last', async () => {
   expect(surveyor.last?.nodes[0]?.spareBytes).toBe(2)
 })
 
+it('asks a busy node again', async () => {
+  const ask = vi
+    .fn<() => Promise<object>>()
+    .mockRejectedValueOnce(new Error('timeout'))
+    .mockResolvedValue({ directories: [], repositories: [] })
+  const surveyor = new Surveyor({
+    peers: peersOf([a], { ask }),
+    time: new VirtualTime(),
+    store: { all: [] },
+  } as never)
+  expect((await surveyor.take(2)).nodes).toHaveLength(1)
+})
+
 it('says that a move off a filling disk needs room', () => {
   expect(
     volumesProtected([{ ...volumeOn(a), state: 'available', isFilling: true }], undefined)?.hint,

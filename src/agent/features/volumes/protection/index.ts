@@ -25,7 +25,7 @@ import { presentVolumes } from './present.ts'
 import { hashOf, lostPacksMax, readFileList } from './repository.ts'
 import { Schedule } from './schedule.ts'
 import { RepositoryStore } from './store.ts'
-import { backupOf, backupsOf, Surveyor } from './survey.ts'
+import { backupOf, backupsOf, patientAttempts, Surveyor } from './survey.ts'
 import { Taker } from './taker.ts'
 import { keepUp } from './upkeep.ts'
 
@@ -231,7 +231,7 @@ export class Protection {
 
   /** The files of a repository, still encrypted, each from any node that has it intact. */
   async *download(id: string, work: Work): AsyncGenerator<readonly [name: string, content: Buffer]> {
-    const { copies } = await this.#surveyor.take()
+    const { copies } = await this.#surveyor.take(patientAttempts)
     const same = copies
       .filter(({ catalog }) => catalog.id === id)
       .toSorted((a, b) => b.catalog.serial - a.catalog.serial)

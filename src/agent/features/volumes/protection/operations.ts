@@ -20,7 +20,7 @@ import { commandSchema, type Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { type Plan, plan, type PlanRequest } from './planner.ts'
 import { settlingOf } from './settle.ts'
-import type { FoundDirectory, Surveyor } from './survey.ts'
+import { type FoundDirectory, patientAttempts, type Surveyor } from './survey.ts'
 
 /** Longer than Kubernetes needs to notice a dead node. */
 const readyMs = 180_000
@@ -193,7 +193,7 @@ export class Operations implements Controller {
   }
 
   async #discard({ node, path }: Extract<VolumeCommand, { kind: 'discard' }>, work: Work): Promise<void> {
-    const { directories } = await this.#surveyor.take()
+    const { directories } = await this.#surveyor.take(patientAttempts)
     const found = directories.find(
       (one) => one.stage === 'aside' && one.peer.name === node && pathAt('aside', one.path) === path,
     )
@@ -249,7 +249,9 @@ export class Operations implements Controller {
   }
 
   #plan(request: PlanRequest, work: Work): Promise<Plan | undefined> {
-    return this.#patiently(work, async () => plan(this.#parts, await this.#surveyor.take(), request, work))
+    return this.#patiently(work, async () =>
+      plan(this.#parts, await this.#surveyor.take(patientAttempts), request, work),
+    )
   }
 
   #read(work: Work): Promise<Operation | undefined> {

@@ -9,7 +9,7 @@ import type { Copies } from './copies.ts'
 import type { Taken } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { isLostFile } from './repository.ts'
-import type { Survey, Surveyor } from './survey.ts'
+import { patientAttempts, type Survey, type Surveyor } from './survey.ts'
 import type { Taker } from './taker.ts'
 
 /** An application that has just got its volume is starting, and should not be paused. */
@@ -89,7 +89,7 @@ export class Schedule {
       taken.push(...(await this.#take(group, 'requested', work)))
       done.push(...group)
     }
-    const survey = await surveyor.take()
+    const survey = await surveyor.take(patientAttempts)
     for (const task of ['peers', 'offsite'] as const)
       for (const volume of done) await this.#copy(task, volume, survey, work)
     return taken

@@ -8,6 +8,8 @@ import type { Parts } from './parts.ts'
 import type { Peer } from './peers.ts'
 
 const surveyMs = 8_000
+/** For a command, which would otherwise fail or take older data because a node was busy for a moment. */
+export const patientAttempts = 3
 
 /** A repository in one place. */
 export interface Copy {
@@ -40,10 +42,15 @@ export class Surveyor {
     this.#parts = parts
   }
 
-  async take(): Promise<Survey> {
+  /** @param attempts how often a node is asked, while it stays connected */
+  async take(attempts = 1): Promise<Survey> {
     const serial = ++this.#begun
     const asked = this.#parts.peers.all.filter(({ isConnected }) => isConnected)
-    const all = (await Promise.all(asked.map((peer) => this.#ask(peer).catch(() => [])))).flat()
+    const ask = (peer: Peer, left: number): Promise<Survey | []> =>
+      this.#ask(peer).catch(() =>
+        left > 1 && this.#parts.peers.find(peer.id)?.isConnected ? ask(peer, left - 1) : [],
+      )
+    const all = (await Promise.all(asked.map((peer) => ask(peer, attempts)))).flat()
     const survey = {
       nodes: all.flatMap(({ nodes }) => nodes),
       directories: all.flatMap(({ directories }) => directories),
