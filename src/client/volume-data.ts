@@ -69,7 +69,9 @@ export async function changeVolumes(
   options: VolumeOptions,
   check: (change: VolumeChange) => void = () => undefined,
 ): Promise<VolumeResult> {
-  const { to, at, fromVolume, fromNode, credentials } = options
+  const { to, fromVolume, fromNode, credentials } = options
+  // An age such as 3h is another second by now.
+  const at = options.cancel === true ? undefined : options.at
   const claims = await claimsOf(session, words)
   const [newClaim] = await claimsOf(
     session,

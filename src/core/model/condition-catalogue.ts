@@ -1445,7 +1445,8 @@ export const conditionCatalogue = {
       {
         status: 'unknown',
         reasons: ['Off'],
-        cause: 'The site has not turned volume backups on, or lacks restic or an operator key.',
+        cause:
+          'The site has not turned volume backups on, lacks restic or an operator key, or has volumes of another kind.',
         action: 'Set `muster.volumes.backup: true`, and install restic.',
       },
     ],

@@ -199,6 +199,48 @@ it.each(['an upload', "a worker's report"])('restores no forged backup from %s u
   expect([await chosen(gone.id), await chosen(thief.id)]).toEqual([1, 9])
 })
 
+it('looks off-site for a later backup than a holder has', async () => {
+  const { world, survey, propose } = newSite(volumeOn(gone))
+  survey.copies.push(copyOn(a, catalogOf(gone, 0)))
+  world.offsite.push(catalogOf(gone, 0, 9))
+  expect((await propose('move', { credentials: undefined })).changes[0]?.backup?.takenAt).toBe(9)
+})
+
+it("neither holds up nor rewinds a database for its pod's cache, whose backups are off", async () => {
+  const cache = {
+    name: second,
+    claim: 'shop/cache',
+    path: pathOf(0, second),
+    annotations: { 'muster/backup': 'false' },
+  }
+  const { world, survey, propose } = newSite(volumeOn(gone), { ...volumeOn(gone), ...cache })
+  const volumes = ['db', 'cache'].map((claimName) => ({ persistentVolumeClaim: { claimName } }))
+  const times = async (wanted: string) =>
+    (await propose('recover', { claims: [wanted] })).changes.map(({ backup }) => backup?.takenAt)
+  world.pods.push({ ...podOn(''), spec: { volumes } })
+  survey.copies.push(copyOn(a, catalogOf(gone, 0)), copyOn(b, catalogOf(gone, 0, 9)))
+  expect(await times(claim)).toEqual([9])
+  survey.copies.push(copyOn(a, { ...catalogOf(gone, 0, 1, second), claim: cache.claim }))
+  expect(await times(cache.claim)).toEqual([1, 9])
+})
+
+it('lets `volume move` follow a recovery', async () => {
+  const { world, operations } = newSite()
+  world.journal = JSON.stringify({
+    id: 'first',
+    intent: { action: 'recover', claims: [claim] },
+    to: { name: 'a' },
+    items: [],
+  })
+  expect((await operations.propose({ action: 'move', claims: [claim] }, work)).running).toBe('first')
+})
+
+it('calls no volume protected that it cannot save', () => {
+  expect(
+    volumesProtected([{ ...volumeOn(a), state: 'available', protection: 'unsupported' }], undefined)?.status,
+  ).toBe('unknown')
+})
+
 it('finds a volume that its node has handed over since the backup of etcd', async () => {
   const { survey, propose } = newSite(volumeOn(a))
   survey.directories.push(directoryOn(a, 0, 'aside'), directoryOn(b, 2))

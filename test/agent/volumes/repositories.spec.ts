@@ -214,6 +214,18 @@ it('stages the draft of a move although backups follow it', async () => {
   expect(existsSync(join(target.store.all[0]!.path, 'snapshots', draft.snapshot))).toBe(true)
 })
 
+it('drops what an owner has forgotten when a holder has no room for its next backup', async () => {
+  const { take, current, copies } = await newMachine()
+  await take()
+  const forgotten = join(current()!.path, 'data/00', sha256('forgotten'))
+  write(forgotten)
+  await copies.hold(current()!.catalog!, work)
+  expect(existsSync(forgotten)).toBe(true)
+  vi.spyOn(copies, 'complete').mockRejectedValueOnce(new Error('no room for volume backups'))
+  await copies.hold(current()!.catalog!, work)
+  expect(existsSync(forgotten)).toBe(false)
+})
+
 it('gives earlier data its new name, also twice', async () => {
   const { directories, steps } = await newMachine()
   await directories.shift(pathOf(1), 'live', 'aside')

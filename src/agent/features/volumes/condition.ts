@@ -108,6 +108,14 @@ export function volumesProtected(
       `${counted(unprotected.length, 'volume')} unprotected: ${namesOf(unprotected)}. ${first.claim}: ${first.problem}.`,
       first.remedy,
     )
+  const unsupported = having('unsupported')
+  if (unsupported.length > 0)
+    return draft(
+      'VolumesProtected',
+      'unknown',
+      'Off',
+      `Not backed up: ${namesOf(unsupported)}. muster saves only the \`local\` volumes of local-path.`,
+    )
   const caveat =
     having('local').length > 0
       ? ', but only to the same machine: add a node, or an off-site target in `muster.backup`'

@@ -2,6 +2,7 @@ import type { VolumeBackup, VolumeChange, VolumeIntent } from '../../../../api/v
 import { lastBackup } from '../../../../core/backups/volume-choice.ts'
 import type { LocalVolume } from '../../../../core/model/volumes.ts'
 import { bytesText } from '../../../../core/status/phrases.ts'
+import { within } from '../../../../system/time.ts'
 import { failure } from '../work.ts'
 import type { Catalog } from './catalog.ts'
 import { findOffsite } from './offsite.ts'
@@ -11,6 +12,8 @@ import { backupsOf, type Copy, type Survey } from './survey.ts'
 
 /** So many fit into an error. */
 const namedMax = 8
+/** A site that is offline must not wait long for its bucket. */
+const offsiteMs = 10_000
 
 interface Candidates {
   /** All of one volume. */
@@ -50,11 +53,14 @@ export async function candidatesOf(
       return { backup, node, provenance: provenanceOf({ ...backup, node }, evidence) }
     })
   }
-  // A site that is offline must not wait for its bucket.
   const near = signedOf([], named ?? own?.name ?? '')
-  if (!credentials && near.some(({ provenance }) => provenance === 'proven'))
+  const isOptional = !credentials && near.some(({ provenance }) => provenance === 'proven')
+  // Only the volume's node is sure to have the last backup: the holders may have been full or down.
+  if (isOptional && survey.directories.some(({ path, peer }) => path === own?.path && peer.name === own.node))
     return { backups: provenOf(near, peers.banned), offsite: [], fault: '' }
-  const { copies, fault } = await findOffsite(parts, claim, credentials, signal)
+  const finding = findOffsite(parts, claim, credentials, signal)
+  const { copies = [], fault = 'it is not responding' } =
+    (await (isOptional ? within(parts.time, offsiteMs, finding) : finding)) ?? {}
   const isOfSite = (name: string): boolean =>
     inTime(
       copies.filter(({ catalog }) => catalog.network === peers.network),

@@ -10,6 +10,7 @@ import { findOffsite, upload } from './offsite.ts'
 import type { Parts } from './parts.ts'
 import type { Peer } from './peers.ts'
 import { type FileSource, isLostFile, type Repository } from './repository.ts'
+import { isOutOfRoom } from './store.ts'
 import type { Survey } from './survey.ts'
 
 const holdersWanted = 2
@@ -145,12 +146,14 @@ export class Copies {
     if (!isCredible()) throw failure(`this data of ${catalog.claim} is not known to be on ${catalog.node}`)
     await locks.hold([catalog.volume], work.signal, async () => {
       if (owned()) await store.replaceOthers(catalog.volume, catalog.id)
-      // Before, too: that may make the room.
-      await store
-        .find(catalog.id)
-        ?.retire(store.clock)
-        .catch(() => undefined)
-      await (await this.complete(catalog, work, { need: 'routine' })).retire(store.clock)
+      const fetch = (): Promise<Repository> => this.complete(catalog, work, { need: 'routine' })
+      const repository = await fetch().catch(async (error: unknown) => {
+        if (!isOutOfRoom(faultOf(error))) throw error
+        // A new backup is worth more than those that its owner has dropped.
+        await store.find(catalog.id)?.removeUnlisted()
+        return fetch()
+      })
+      await repository.retire(store.clock)
     })
   }
 

@@ -202,7 +202,9 @@ export class Protection {
     const request = schemas[kind][0].safeParse(body).data ?? malformed()
     for (let giveUpAt = time.now() + serverMs; time.now() < giveUpAt; await time.sleep(1_000, work.signal)) {
       work.signal.throwIfAborted()
-      const server = [peers.own, ...peers.all].find(
+      // One that reports has restic, and this version.
+      const able = this.#surveyor.last?.nodes.map(({ id }) => peers.find(id)) ?? []
+      const server = [peers.own, ...able, ...peers.all].find(
         (one) => one?.isServer && one.isConnected && one.isReady && !one.isWitness,
       )
       if (server === undefined) work.report('waiting for a server that is ready')

@@ -63,11 +63,7 @@ export class Operations implements Controller {
   async propose(intent: VolumeIntent, work: Work): Promise<VolumeProposal> {
     const last = await (intent.action === 'recover' ? this.#idle(work) : this.#read(work))
     if (last && last.phase !== 'done') {
-      const { action, claims, newClaim, at } = last.intent
-      const isSame =
-        [action, claims, newClaim, at, last.to.name].join() ===
-        [intent.action, intent.claims, intent.newClaim, intent.at ?? at, intent.to ?? last.to.name].join()
-      if (!isSame) throw busy(last)
+      if (!isRepeated(intent, last)) throw busy(last)
       return { digest: '', to: last.to.name, toId: last.to.id, changes: [], running: last.id }
     }
     const found = await this.#plan({ intent, id: newId() }, work)
@@ -298,6 +294,20 @@ export class Operations implements Controller {
       }
     }
   }
+}
+
+/** `volume move` continues the work of `restore` and `recover`. */
+function isRepeated(
+  { action, claims, newClaim, at, to }: VolumeIntent,
+  { intent, to: { name } }: Operation,
+): boolean {
+  return (
+    action === (intent.action === 'recover' ? 'move' : intent.action) &&
+    claims.toSorted().join() === intent.claims.toSorted().join() &&
+    newClaim === intent.newClaim &&
+    (at ?? intent.at) === intent.at &&
+    (to ?? name) === name
+  )
 }
 
 function newId(): string {

@@ -28,7 +28,11 @@ export async function takePasses(
   const second = (): number => Math.floor(time.wallMs() / 1_000)
   const policies = volumes.map(({ annotations }) => policyOf(annotations))
   const paused = volumes.filter((_, at) => policies[at]!.pauseSeconds > 0)
-  const seconds = Math.max(...policies.map(({ pauseSeconds }) => pauseSeconds))
+  const stated = paused.filter(({ annotations }) => annotations?.['muster/backup-pause'])
+  const seconds = Math.max(
+    0,
+    ...(stated.length > 0 ? stated : paused).map(({ annotations }) => policyOf(annotations).pauseSeconds),
+  )
   const claims = volumes.map(({ claim }) => claim).join(', ')
   const usersOf = async (some: readonly LocalVolume[]): Promise<readonly VolumeUser[]> =>
     (await tools.users()).filter((user) => some.some(({ name }) => user.volumes.includes(name)))
@@ -55,7 +59,7 @@ export async function takePasses(
   const giveUp = (): Pass => {
     const error = failure(
       `the files of ${claims} are too many, or those that change too large, for a pause of ${seconds} s`,
-      'Allow more with the annotation muster/backup-pause, or set that to 0s and write a dump in muster/backup-pre.',
+      'Allow more with the annotation muster/backup-pause, or set that to 0s on every claim of the pod and write a dump in muster/backup-pre.',
     )
     if (draft === undefined) throw error
     return { ...draft, error }

@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path'
 import type { VolumeBackup, VolumeChange, VolumeIntent } from '../../../../api/volume-resources.ts'
 import type { TargetNode } from '../../../../components/volumes.ts'
-import { lastTogether } from '../../../../core/backups/volume-choice.ts'
+import { lastBackup, lastTogether } from '../../../../core/backups/volume-choice.ts'
 import { defaultStorage, directoryName, directoryOf } from '../../../../core/model/volumes.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { notYet } from '../../../api/respond.ts'
@@ -10,7 +10,7 @@ import { candidatesOf, signerOf } from './candidates.ts'
 import type { Item } from './journal.ts'
 import type { Parts } from './parts.ts'
 import type { Peer } from './peers.ts'
-import { isInPlace, type Subject, subjectsOf } from './subjects.ts'
+import { hasBackupsOn, isInPlace, type Subject, subjectsOf } from './subjects.ts'
 import { lastGeneration, type Survey } from './survey.ts'
 import { chooseTarget } from './target.ts'
 
@@ -46,7 +46,11 @@ export async function plan(
   const kept = all.filter(
     (one) => isInPlace(one) && (intent.action === 'recover' || one.volume?.node === intent.to),
   )
-  const subjects = all.filter((one) => !kept.includes(one))
+  // A cache without backups must not hold up the database of the same pod.
+  const lost = all.filter((one) => !one.data && !hasBackupsOn(one) && !intent.claims.includes(one.origin))
+  for (const { claim } of lost)
+    work.report(`skipping ${claim}, whose backups are off: its pods wait until you move or recreate it`)
+  const subjects = all.filter((one) => !kept.includes(one) && !lost.includes(one))
   if (subjects.length === 0) return undefined
   const pods = allPods.filter(({ claims }) => subjects.some(({ claim }) => claims.includes(claim)))
   for (const subject of subjects) requireKnownFate(parts, found, nodes, subject)
@@ -150,7 +154,7 @@ async function chooseBackups(
   found: Survey,
   subjects: readonly Subject[],
   intent: VolumeIntent,
-  { signal }: Work,
+  { signal, report }: Work,
 ): Promise<{ survey: Survey; backups: ReadonlyMap<Subject, VolumeBackup> }> {
   const copies = [...found.copies]
   const { at, credentials } = intent
@@ -165,7 +169,10 @@ async function chooseBackups(
     copies.push(...some.offsite)
     fault ||= some.fault
   }
-  const chosen = lastTogether(candidates, at)
+  // The backups of the others have ended, and would rewind these.
+  const current = candidates.filter((_, index) => hasBackupsOn(subjects[index]!))
+  const together = lastTogether(current, at)
+  const chosen = candidates.map((all) => together[current.indexOf(all)] ?? lastBackup(all, at))
   const lacking = subjects.find((_, index) => chosen[index] === undefined)?.origin
   if (fault !== '' && (lacking || credentials))
     throw failure(
@@ -175,8 +182,9 @@ async function chooseBackups(
   if (lacking)
     throw failure(
       `found no backup of ${lacking}${at === undefined ? '' : ' from that time or earlier'}`,
-      `\`muster volume list ${lacking}\` shows those on the reachable nodes.`,
+      `\`muster volume list ${lacking}\` shows those on the reachable nodes. To start empty, delete the claim and create it again.`,
     )
+  if (fault !== '') report(`cannot check for a later backup off-site (see --s3-credentials): ${fault}`)
   return {
     survey: { ...found, copies },
     backups: new Map(subjects.map((subject, index) => [subject, chosen[index]!])),

@@ -197,7 +197,7 @@ export class Repository {
       })
   }
 
-  /** On the owner, while no restic runs. */
+  /** Only while no restic runs. */
   async removeUnlisted(): Promise<void> {
     await this.#remove(await this.#unlisted())
   }

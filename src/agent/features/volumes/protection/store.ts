@@ -7,11 +7,12 @@ import { exists, namesIn } from '../../../../system/files.ts'
 import { JsonCache } from '../../../../system/json-cache.ts'
 import { machineMarks } from '../../../../system/machine-marks.ts'
 import type { Uses } from '../../../runtime/feature.ts'
-import { failure, spaceAt } from '../work.ts'
+import { failure, type Fault, spaceAt } from '../work.ts'
 import { Repository } from './repository.ts'
 
 export const repositoriesMax = 2_000
 const clockSavedEverySeconds = 600
+const noRoom = 'no room for volume backups'
 
 interface StoreInit extends Uses<'root' | 'crypto' | 'now'> {
   readonly settings: VolumeSettings
@@ -102,10 +103,14 @@ export class RepositoryStore {
     if (lack <= 0) return
     if (need === 'routine' && bytes > (await spaceAt(this.path, settings.keepFree)).spare) this.isShort = true
     throw failure(
-      `no room for volume backups, which may take ${settings.share}% of the disk and leave ${settings.keepFree}% free`,
+      `${noRoom}, which may take ${settings.share}% of the disk and leave ${settings.keepFree}% free`,
       `Free ${bytesText(lack)} or more, or change muster.volumes.disk_share and keep_free.`,
     )
   }
+}
+
+export function isOutOfRoom({ detail }: Fault): boolean {
+  return detail.startsWith(noRoom)
 }
 
 /** The percentage that even a restore leaves free. k3s evicts pods below 5. */

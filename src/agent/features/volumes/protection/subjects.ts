@@ -25,6 +25,10 @@ export function isInPlace({ volume, data }: Subject): boolean {
   return data?.stage === 'live' && data.path === volume?.path && data.peer.name === volume.node
 }
 
+export function hasBackupsOn({ volume }: Subject): boolean {
+  return policyOf(volume?.annotations).isOn
+}
+
 /** A pod runs where all of its volumes are, so they move together. */
 export async function subjectsOf(
   { inventory, objects, peers }: Parts,
