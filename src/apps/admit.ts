@@ -167,6 +167,8 @@ const blank: Omit<AppRecord, 'name' | 'serial' | 'signer' | 'backsUp'> = {
   previous: null,
   installed: [],
   lastApplied: '',
+  leftover: '',
+  isIrreversible: false,
   step: 'removed',
   message: '',
   notes: [],

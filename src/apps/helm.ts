@@ -51,7 +51,12 @@ export class HelmProgram implements Helm {
     this.#timeout = `--timeout=${init.release.timeoutSeconds}s`
   }
 
-  async render(part: AppPart, values: string, kubeVersion: string): ReturnType<Helm['render']> {
+  async render(
+    part: AppPart,
+    values: string,
+    kubeVersion: string,
+    isUpgrade = false,
+  ): ReturnType<Helm['render']> {
     const template = async (...more: readonly string[]): Promise<readonly Rendered[]> =>
       parsed(
         part.name,
@@ -59,11 +64,16 @@ export class HelmProgram implements Helm {
           'template',
           ...(await this.#chart(part, values, write)),
           `--kube-version=${kubeVersion}`,
+          `--is-upgrade=${isUpgrade}`,
           ...part.apiVersions.map((each) => `--api-versions=${each}`),
           ...more,
         ]),
       )
-    const all = await template('--include-crds')
+    const all = await template('--include-crds').catch((error: unknown) => {
+      if (!isUpgrade) throw error
+    })
+    // Some charts refuse an upgrade unless they can look up their passwords in the cluster.
+    if (all === undefined) return this.render(part, values, kubeVersion)
     if (!all.some(isCrd)) return { objects: all, crds: [] }
     const objects = await template()
     return {

@@ -11,6 +11,11 @@ export function repositoryOf(image: string): string {
   return image.replace(/[:@][^/]*$/, '')
 }
 
+/** Empty if it has none. */
+export function tagOf(image: string): string {
+  return image.replace(/@.*/, '').slice(repositoryOf(image).length + 1)
+}
+
 /** containerd has one name for an image's tag, and one for its digest. */
 export function namesInContainerd(image: string): readonly string[] {
   const [tagged = '', digest] = orElse(() => qualified(image), image).split('@')

@@ -66,6 +66,7 @@ export interface Helm {
     part: AppPart,
     values: string,
     kubeVersion: string,
+    isUpgrade?: boolean,
   ): Promise<{ readonly objects: readonly Rendered[]; readonly crds: readonly Rendered[] }>
   state(name: string): Promise<HelmState>
   manifest(name: string, revision: number): Promise<readonly Rendered[]>

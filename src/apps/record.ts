@@ -32,6 +32,8 @@ export interface AppRecord {
   /** The Helm releases that may exist, and the release that last changed any. */
   readonly installed: readonly string[]
   readonly lastApplied: Hash | ''
+  /** The release of workloads that were spared: adopted ones, or the owners of claims. */
+  readonly leftover: Hash | ''
 
   readonly step: AppStep
   readonly message: string
@@ -47,6 +49,8 @@ export interface AppRecord {
   readonly hasBegun: boolean
   /** Not empty after a failure that was not rolled back. */
   readonly touched: readonly TouchedPart[]
+  /** A release with `rollback: false` has failed. Until a change succeeds, none is rolled back automatically. */
+  readonly isIrreversible: boolean
   /** How often the current step has begun. */
   readonly tries: number
 }
@@ -78,6 +82,7 @@ export function heldBy({
   running,
   previous,
   lastApplied,
+  leftover,
   installed,
   touched,
 }: AppRecord): readonly Hash[] {
@@ -88,6 +93,7 @@ export function heldBy({
     running?.release,
     !isFinal(step) && step !== 'checking' && wanted?.release,
     previous?.release,
+    leftover,
   ]
   return [...new Set(ids.flatMap((id) => id || []))]
 }

@@ -31,6 +31,8 @@ export interface Download {
   readonly signal: AbortSignal
   /** From 0 to 1. */
   readonly onProgress?: (share: number) => void
+  /** For a copy that another node has too, and that containerd's is about to replace: it need not reach the disk. */
+  readonly skipsSync?: boolean
 }
 
 interface Place {
@@ -113,7 +115,10 @@ export class AppStore {
   }
 
   /** Fetches only the chunks that no other blob has, and resumes an interrupted blob. Throws ERR_APP_DISK, and as `fetch`. */
-  async download(blobs: readonly AppBlob[], { fetch, signal, onProgress }: Download): Promise<void> {
+  async download(
+    blobs: readonly AppBlob[],
+    { fetch, signal, onProgress, skipsSync = false }: Download,
+  ): Promise<void> {
     const missing = blobs.filter((blob) => !this.has(blob))
     const total = bytesOf(missing)
     const read: ReadChunk = async (id) => (await this.find(id)) ?? fetch(id)
@@ -128,7 +133,7 @@ export class AppStore {
       onProgress?.(done / total)
     }
     try {
-      for (const blob of missing) await this.#downloadBlob(blob, read, advance)
+      for (const blob of missing) await this.#downloadBlob(blob, read, advance, skipsSync)
     } catch (error) {
       throw isCode(error, 'ENOSPC') ? await this.#full(total) : error
     }
@@ -166,7 +171,12 @@ export class AppStore {
     if (unused.length > 0) await this.#scan()
   }
 
-  async #downloadBlob(blob: AppBlob, read: ReadChunk, advance: (bytes: number) => void): Promise<void> {
+  async #downloadBlob(
+    blob: AppBlob,
+    read: ReadChunk,
+    advance: (bytes: number) => void,
+    skipsSync: boolean,
+  ): Promise<void> {
     const list = await read(blob.list)
     const chunks = decodeChunks(list)
     if (bytesOf(chunks) !== blob.bytes)
@@ -183,10 +193,10 @@ export class AppStore {
         await file.writeFile(bytes)
         advance(bytes.length)
       }
-      await file.sync()
+      if (!skipsSync) await file.sync()
     }
     await rename(part, this.pathOf(blob))
-    await syncPath(join(this.#directory, 'blobs'))
+    if (!skipsSync) await syncPath(join(this.#directory, 'blobs'))
     this.#note(blob.list, chunks)
   }
 

@@ -178,6 +178,9 @@ it('builds a release whose images containerd imports, pins and deletes', async (
   expect(await containerd.pinned()).toEqual(
     new Map([...named].slice(1).map(([name, { manifest }]) => [name, `sha256:${manifest.sha256}`])),
   )
+  const [moved, other] = ['docker.io/library/web:1', images[0]!.platforms[ownArchitecture]!]
+  await containerd.import(new Map([[moved, other]]), () => 'moving a tag reads no blob', signal)
+  expect((await containerd.pinned()).get(moved)).toBe(`sha256:${other.manifest.sha256}`)
   const layer = images[0]!.platforms[ownArchitecture]!.blobs[1]!
   await store.share(layer, containerd.pathOf(layer))
   expect(statSync(store.pathOf(layer)).nlink).toBe(2)
@@ -254,6 +257,22 @@ it('fetches remote charts, dependencies, and the Helm of a second architecture',
     helm: { [otherArchitecture]: { sha256: sha256('Helm') } },
     images: [{ platforms: { amd64: {}, arm64: {} } }],
   })
+})
+
+it("finds an upgrade's images, and warns of a password, a fixed Job and an outdated archive", async () => {
+  write({
+    'risky/Chart.yaml': '{ apiVersion: v2, name: risky, version: 1.0.0 }',
+    'risky/templates/job.yaml': `{{ if .Release.IsUpgrade }}\n${pod('web:2').replace('Pod', 'Job')}{{ end }}`,
+    'risky/templates/secret.yaml':
+      'apiVersion: v1\nkind: Secret\nmetadata: { name: db }\ndata: { a: {{ b64enc .Values.password }} }',
+    'risky.yaml': 'password: hunter2',
+  })
+  const output = await build(
+    'parts: [{ name: a, chart: ./risky, values: [risky.yaml] }]\nimages: [{ name: web, archive: web.tar }]',
+  )
+  expect(output).toMatch(
+    /can read Secret db.*Job a cannot be changed.*web:1, which the release calls \S+web:2.*exit 0/s,
+  )
 })
 
 it.each([

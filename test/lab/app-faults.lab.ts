@@ -6,6 +6,7 @@ import { type Lab, openLab } from '../../src/lab/lab.ts'
 import { labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
 import { realK3s } from '../support/site.ts'
+import { useRestic } from './application/database.ts'
 import * as faults from './application/fault-steps.ts'
 import { createHelloSite } from './application/hello.ts'
 import { adoptDatabase, supplyImagesAlone } from './application/other-apps.ts'
@@ -17,6 +18,7 @@ let lab: Lab
 let dismiss = (): void => undefined
 
 beforeAll(async () => {
+  await useRestic()
   if (kept !== undefined && labHome.load(kept) !== undefined) return void (lab = openLab(kept))
   if (kept === undefined) dismiss = reapAfterThisProcess(labHome.directoryOf('app-faults'))
   lab = await createHelloSite(kept ?? 'app-faults', nodes, realK3s, '  backup: {directory: /offsite}\n')

@@ -54,9 +54,13 @@ function printApps(invocation: Invocation, list: AppList): Promise<void> {
   const notes = list.items.flatMap(({ name, message, notes }) =>
     [message, ...notes].filter(Boolean).map((line) => `${name}: ${line}\n`),
   )
+  const none =
+    list.source === 'cluster'
+      ? 'No applications. See `muster app build --help`.\n'
+      : 'No applications yet. Those of the install media wait for a ready server: see `muster why`.\n'
   const text = (view: TableView): string =>
     list.items.length === 0
-      ? 'No applications. See `muster app build --help`.\n'
+      ? none
       : [formatTable(columns, list.items, view), notes.join('')].filter(Boolean).join('\n')
   return printResource(invocation.terminal, formatOf(invocation), list, text)
 }

@@ -1,4 +1,5 @@
 import { join, resolve } from 'node:path'
+import { tagOf } from '../../apps/image-names.ts'
 import { type AppBlob, type AppImage, megabytes, type PlatformImage } from '../../apps/release.ts'
 import type { ImageFile } from '../../config/app-file.ts'
 import { fieldsOf, itemsOf, parseJson } from '../../core/model/json.ts'
@@ -107,6 +108,12 @@ export class ImageCollector {
   ): Promise<PlatformImage> {
     const path = resolve(this.#build.directory, archive)
     const files = await filesAt(path, !(await isFile(path)), spool)
+    const saved = listSavedImages(files).flatMap(({ names }) => names)
+    // An OCI directory may name an image by its tag alone.
+    if (saved.length > 0 && !saved.some((each) => [each, tagOf(each) || 'latest'].includes(tagOf(name))))
+      this.#build.say(
+        `warning: ${archive} has ${saved.join(', ')}, which the release calls ${name}. Is the archive out of date?`,
+      )
     const isOneOfMany = new Set(listSavedImages(files).map(({ names }) => names.join())).size > 1
     const { config, layers } = await readSavedImage(
       files,

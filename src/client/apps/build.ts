@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { HelmProgram } from '../../apps/helm.ts'
-import { qualified, repositoryOf } from '../../apps/image-names.ts'
+import { qualified, repositoryOf, tagOf } from '../../apps/image-names.ts'
 import { containersOf, isTest, likelyImages, type Rendered } from '../../apps/objects.ts'
 import { packOf, streamPack, writeStream } from '../../apps/pack.ts'
 import { postRender } from '../../apps/post-render.ts'
@@ -31,6 +31,7 @@ import { cacheHome } from '../../system/cache-home.ts'
 import { scratchDirectory } from '../../system/disposable.ts'
 import { ImageCollector } from './build-images.ts'
 import { buildPart, valuesIn } from './build-parts.ts'
+import { warningAbout } from './build-warnings.ts'
 import { helmPrograms } from './helm-programs.ts'
 import { type Build, cannotBuild } from './build-context.ts'
 
@@ -129,13 +130,14 @@ async function draftOf(
       pathOf: (blob) => store.pathOf(blob),
       signal,
     })
-    const { objects: own } = await renderer.render(example, '', kubeVersion)
+    const own: Rendered[] = []
+    // A chart may have a migration only in an upgrade.
+    for (const isUpgrade of described.chart === undefined ? [false] : [false, true])
+      own.push(...(await renderer.render(example, '', kubeVersion, isUpgrade)).objects)
     objects.push(...own.filter((each) => part.isTested || !isTest(each)))
     parts.push(part)
-    if (described.chart === undefined && own.some(({ kind }) => kind === 'Secret'))
-      build.say(
-        `warning: anyone who has the release can read the Secrets in its manifests: see \`muster app secret\``,
-      )
+    for (const warning of new Set(own.flatMap((each) => warningAbout(each, described, part) ?? [])))
+      build.say(`warning: ${warning}`)
   }
   const images = imagesOf(file, objects, build).map((image) => ({
     uncompressed: isOwnImage(image.name, index),
@@ -149,10 +151,9 @@ async function draftOf(
 
 /** An image that is named or tagged after the application is expected to change with every release. */
 function isOwnImage(image: string, { name, version }: AppIndex): boolean {
-  const tag = image.slice(repositoryOf(image).length + 1).replace(/@.*/, '')
   return (
     new RegExp(`/(.*[/_-])?${name}([/_-]|$)`).test(repositoryOf(image)) ||
-    [version, `v${version}`].includes(tag)
+    [version, `v${version}`].includes(tagOf(image))
   )
 }
 

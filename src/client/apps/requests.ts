@@ -74,7 +74,7 @@ export async function rollBackApp(
   session.warn(
     'data-not-rolled-back',
     [
-      `going back to ${name} ${current.previous.version} does not undo changes to its data, such as a migration.`,
+      `going back to ${name} ${current.previous.version} brings back its values and secrets, but does not undo changes to its data, such as a migration.`,
       ...restores,
     ].join('\n'),
   )

@@ -1512,7 +1512,11 @@ export const conditionCatalogue = {
         reasons: ['Running'],
         cause: 'The last change succeeded, and this node has the images.',
       },
-      { status: 'unknown', reasons: ['Applying'], cause: 'A change is under way.' },
+      {
+        status: 'unknown',
+        reasons: ['Applying'],
+        cause: 'A change is under way, or the install media waits for a server.',
+      },
       {
         status: 'false',
         reasons: ['Failed'],

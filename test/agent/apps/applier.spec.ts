@@ -14,7 +14,7 @@ import type { Situation } from '../../../src/agent/features/apps/situation.ts'
 import { Wakeup } from '../../../src/agent/runtime/controller.ts'
 import { admit } from '../../../src/apps/admit.ts'
 import { parseObjects } from '../../../src/apps/objects.ts'
-import { type AppRecord, isFinal } from '../../../src/apps/record.ts'
+import { type AppRecord, heldBy, isFinal } from '../../../src/apps/record.ts'
 import type { AppRelease } from '../../../src/apps/release.ts'
 import type { AppAction } from '../../../src/apps/request.ts'
 import { newSecretsKey, sealSecrets } from '../../../src/apps/secrets.ts'
@@ -202,6 +202,8 @@ it('leaves a release in place that opts out of the rollback', async () => {
   const site = await running()
   await site.request('2-broken', { rollsBack: false }).serve()
   expect(partsOf(site.cluster)).toBe('db 2-broken deployed, web 2-broken failed')
+  await site.request('3-broken').serve()
+  expect(partsOf(site.cluster)).toBe('db 3-broken deployed, web 3-broken failed')
 })
 
 const withContainer = (fields: string) => ({
@@ -286,6 +288,7 @@ it('does not uninstall a new part that may have adopted objects', async () => {
   const site = await running()
   await site.request('2-broken', { ...indexOf('2-broken', ['cache', 'db', 'web']), adopts: true }).serve()
   expect(partsOf(site.cluster)).toBe(`cache 2-broken deployed, ${old}`)
+  expect(heldBy(site.record)).toEqual(['1', '2-broken'])
 })
 
 it('refuses to move an object to another part, whose predecessor would prune it', async () => {

@@ -11,13 +11,14 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import {
   appPortsOf,
   emptyCluster,
   releaseKey,
   writeRelease,
 } from '../../../simulations/sequences/site/apps.ts'
+import { notYet } from '../../../src/agent/api/respond.ts'
 import { Channels } from '../../../src/agent/features/apps/channels.ts'
 import { Coordinator } from '../../../src/agent/features/apps/coordinator.ts'
 import { Library } from '../../../src/agent/features/apps/library.ts'
@@ -174,6 +175,9 @@ it('install media is offered again until its application runs', async () => {
     await media.reconcile(onePass)
     return [site.record().step, existsSync(path)]
   }
+  vi.spyOn(site.coordinator, 'list').mockImplementationOnce(() => notYet('No server is ready.'))
+  await media.reconcile(onePass)
+  expect(media.installBlocker).toBe('no server is ready')
   await after(0)
   await site.edit({ step: 'failed', hasBegun: true })
   expect(await after(2)).toEqual(['failed', true])
@@ -233,6 +237,10 @@ it('a channel is applied in the maintenance window, and never backwards', async 
   await site.edit({ step: 'failed' })
   await channels.reconcile(onePass)
   expect(site.record().step).toBe('checking')
+  await site.edit({ step: 'failed' })
+  await site.clock.pass(300_000)
+  await channels.reconcile(onePass)
+  expect(site.record().step).toBe('failed')
   await site.readMedia()
   digest = await site.release('1.5')
   expect(await after(6)).toMatch(/^2: .*not newer than 2/)

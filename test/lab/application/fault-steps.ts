@@ -142,7 +142,7 @@ export async function plugStick(lab: Lab): Promise<void> {
 export async function applyDuringRollout(lab: Lab): Promise<void> {
   const [{ server }, file] = [await rolesOf(lab), await release(lab, '6.0.0')]
   const starts = startsOf(lab).get(server)
-  await succeed(lab, `muster rollout start ${imageIn(folderOf(lab), '3')} --no-wait`)
+  await succeed(lab, `muster rollout start --image ${imageIn(folderOf(lab), '3')} --no-wait`)
   await rolloutUntil(lab, 'the server reboots', 300, () => startsOf(lab).get(server) !== starts)
   await printsSoon(lab, `muster app apply ${file} --no-wait`, /6\.0\.0/)
   await rolledOut(lab, '3')

@@ -80,7 +80,7 @@ export async function applyBroken(lab: Lab): Promise<void> {
   await checkHello(lab, '1.1.0')
   await printsSoon(
     lab,
-    'kubectl describe nodes',
+    'kubectl describe nodes --show-events',
     /muster\/os-version=\d.*MusterApplicationsCurrent +False.*Warning +AppFailed/s,
   )
   assert.ok(!(await succeed(lab, 'muster events')).includes(password))

@@ -28,7 +28,13 @@ type Counts =
 export interface Workload {
   readonly kind: string
   readonly metadata: KubeObject['metadata'] & { readonly generation: number }
-  readonly spec: { readonly replicas?: number }
+  readonly spec: {
+    readonly replicas?: number
+    readonly updateStrategy?: {
+      readonly type?: string
+      readonly rollingUpdate?: { readonly partition?: number }
+    }
+  }
   readonly status: Partial<Record<Counts, number>> & { readonly updateRevision?: string }
 }
 
@@ -50,6 +56,18 @@ export function owns({ kind, metadata }: Workload, { metadata: pod }: Pod): bool
   return (
     pod.namespace === metadata.namespace &&
     (pod.ownerReferences ?? []).some((owner) => owner.kind === ownerKind && owner.name === name)
+  )
+}
+
+/** Whether this StatefulSet means to replace the pod. */
+export function isOutdated(pod: Pod, set: Workload): boolean {
+  const { type, rollingUpdate } = set.spec.updateStrategy ?? {}
+  const { name, labels } = pod.metadata
+  return (
+    owns(set, pod) &&
+    type !== 'OnDelete' &&
+    Number(name.split('-').at(-1)) >= (rollingUpdate?.partition ?? 0) &&
+    labels?.['controller-revision-hash'] !== set.status.updateRevision
   )
 }
 

@@ -6,7 +6,16 @@ import { refused } from '../../../apps/release.ts'
 import type { AppSecrets } from '../../../apps/secrets.ts'
 import type { KubeObject } from '../kube-objects.ts'
 import type { AdminApi, ObjectName } from './admin-api.ts'
-import { faultOf, isAvailable, isFailing, owns, type Pod, restartsOf, type Workload } from './health.ts'
+import {
+  faultOf,
+  isAvailable,
+  isFailing,
+  isOutdated,
+  owns,
+  type Pod,
+  restartsOf,
+  type Workload,
+} from './health.ts'
 
 const imagesTaint = { key: 'muster/awaiting-images', effect: 'NoSchedule' }
 
@@ -59,7 +68,8 @@ export class KubeWorkloads implements Workloads {
       await this.#api.apply(within(namespace, `secrets/${encodeURIComponent(name)}`), {
         apiVersion: 'v1',
         kind: 'Secret',
-        metadata: { name },
+        // It may replace one that a part has dropped.
+        metadata: { name, annotations: { [keepAnnotation]: 'keep' } },
         type,
         data,
       })
@@ -139,12 +149,8 @@ export class KubeWorkloads implements Workloads {
         kind === 'StatefulSet' && status.observedGeneration === metadata.generation,
     )
     for (const pod of own.filter(isFailing)) {
-      const { name, namespace, labels, uid } = pod.metadata
-      if (
-        sets.some(
-          (set) => owns(set, pod) && set.status.updateRevision !== labels?.['controller-revision-hash'],
-        )
-      )
+      const { name, namespace, uid } = pod.metadata
+      if (sets.some((set) => isOutdated(pod, set)))
         await this.#api.find({
           path: within(namespace, `pods/${name}`),
           method: 'DELETE',

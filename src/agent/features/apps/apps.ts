@@ -93,7 +93,10 @@ export async function openApps(context: Context, neighbours: Neighbours): Promis
     answer: (request, from) => exchange.answer(request, from),
     items: () => memory.announcement.items,
     changing: () => memory.changing,
-    conditions: () => [applicationsCurrent(memory.announcement.items, holder.report), media.condition],
+    conditions: () => [
+      applicationsCurrent(memory.announcement.items, holder.report, media.installBlocker),
+      media.condition,
+    ],
     readChunk: (chunk) => library.readChunk(chunk),
     list: () => exchange.list().then(listOf, () => listOf(memory.announcement.items, 'cache')),
     submit: async (body) => listOf(await exchange.submit(decoded(body))),

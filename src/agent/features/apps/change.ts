@@ -137,7 +137,8 @@ export class Change {
     const { workloads } = this.#init
     const { namespace } = release
     const parts =
-      this.#attempt.parts ?? (await renderParts(this.#init, release, wanted, () => this.#helm(release.id)))
+      this.#attempt.parts ??
+      (await renderParts(this.#init, release, { ...this.#record, wanted }, () => this.#helm(release.id)))
     const secrets = await secretsOf(this.#record, wanted)
     await this.#moveTags(release)
     if (parts.length > 0 || wanted.secrets !== '') await workloads.writeSecrets(namespace, secrets)
@@ -158,12 +159,13 @@ export class Change {
       if (release.adopts) await workloads.disown(namespace, objects)
       await workloads.protectClaims(this.#record.namespaces)
       const upgrading = helm.upgrade(part, wanted.values[name] ?? '')
-      await (before ? this.#unsticking(name, upgrading) : upgrading)
+      // After a power cut, pods that are not ready may just be starting.
+      await (before && this.#record.tries === 1 ? this.#unsticking(name, upgrading) : upgrading)
     }
     await this.#enter('verifying', { message: `Watching the pods for ${release.settleSeconds} s.` })
   }
 
-  /** An earlier attempt may have left a StatefulSet with a broken pod. */
+  /** An earlier request may have left a StatefulSet with a broken pod. */
   async #unsticking(name: string, work: Promise<void>): Promise<void> {
     const ended = work.then(
       () => true,
@@ -200,14 +202,20 @@ export class Change {
 
   /** Uninstalls the parts that the release has dropped. Only now, because that cannot be rolled back. */
   async #prune(kept: readonly string[]): Promise<void> {
-    const { namespace, namespaces, installed } = this.#record
+    const { workloads } = this.#init
+    const { namespace, namespaces, installed, wanted, running } = this.#record
     const dropped = installed.filter((name) => !kept.includes(name))
+    if (dropped.length === 0) return this.#finish({ installed: kept, leftover: '' })
     for (const name of dropped.toReversed()) await this.#restore({ name, revision: 0 })
-    const { claims } =
-      dropped.length === 0 ? { claims: [] } : await this.#init.workloads.protectClaims(namespaces)
+    // A dropped part may have had a Secret of the same name.
+    if (wanted?.secrets) await workloads.writeSecrets(namespace, await secretsOf(this.#record, wanted))
+    const { claims, hasOwners } = await workloads.protectClaims(namespaces)
     const volumes = claims.length === 0 ? '' : `the volume claims ${listed(claims, 20)}, `
-    const note = `Kept ${volumes}the namespace ${namespace}, the site's Secrets, and any CRDs.`
-    await this.#finish({ installed: kept, notes: dropped.length === 0 ? [] : [note] })
+    await this.#finish({
+      installed: kept,
+      leftover: hasOwners && running ? running.release : '',
+      notes: [`Kept ${volumes}the namespace ${namespace}, the site's Secrets, and any CRDs.`],
+    })
   }
 
   #finish(change: Partial<AppRecord>): Promise<void> {
@@ -216,6 +224,7 @@ export class Change {
     return this.#progress.succeed({
       ...change,
       touched: [],
+      isIrreversible: false,
       running: wanted,
       previous: wanted && (sameData(wanted, running) ? previous : replaced),
     })
@@ -239,6 +248,7 @@ export class Change {
       return this.#progress.fail(`${message}. Rolled back to ${running?.version}${rest}`, {
         touched: [],
         installed: [...left, ...spared],
+        ...(spared.length > 0 && { leftover: lastApplied }),
         notes: spared.map(
           (name) => `The new part ${name} stays installed, because it may have adopted objects.`,
         ),
@@ -275,8 +285,8 @@ export class Change {
       .catch(() => [])
     const why = (await this.#progress.scrub([...faults, cause].join('; '))).slice(0, causeLengthMax)
     if (running === null) return this.#progress.fail(`${why}. There is no version to roll back to`)
-    if ((await this.#releaseOf(wanted))?.rollsBack === false)
-      return this.#progress.fail(`${why}. It was not rolled back`)
+    if (this.#record.isIrreversible || (await this.#releaseOf(wanted))?.rollsBack === false)
+      return this.#progress.fail(`${why}. It was not rolled back`, { isIrreversible: touched.length > 0 })
     await this.#enter('rolling-back', { message: why })
   }
 

@@ -15,6 +15,7 @@ import { type Situated, windowWait } from './situation.ts'
 
 /** A release that waits for its window is touched before the library would delete it. */
 const waitingMsMax = 1_800_000
+const repeats = { firstMs: 600_000, maxMs: 6 * 3_600_000 }
 
 interface ChannelsInit extends Situated, Pick<AppPorts, 'openChannel'>, Uses<'time' | 'signal'> {
   readonly coordinator: Pick<Coordinator, 'records' | 'submit' | 'channelNotes'>
@@ -26,6 +27,8 @@ interface Poll {
   readonly terms: string
   dueAt: number
   failures: number
+  /** Of a release that has failed before it changed anything. */
+  repeated?: { readonly count: number; readonly dueAt: number }
   /** The tag's digest, once nothing is left to do about it, and what was found. */
   settled?: { readonly digest: string; readonly note: string }
 }
@@ -71,11 +74,19 @@ export class Channels implements Controller {
     return situation && windowWait(delegation, situation, this.#init.time)
   }
 
+  /** A full disk or a failed backup must not use up a version. */
+  #takeRepeat(record: AppRecord, poll: Poll): boolean {
+    const { situation, time } = this.#init
+    const { count, dueAt } = poll.repeated ?? { count: 0, dueAt: 0 }
+    if (record.hasBegun || !mayRepeat(record, situation()?.history ?? '') || time.now() < dueAt) return false
+    poll.repeated = { count: count + 1, dueAt: time.now() + backoffMs(repeats, count) }
+    return true
+  }
+
   /** Returns what the status says about the channel. */
   async #poll(record: AppRecord, delegation: Delegation, poll: Poll, pass: Pass): Promise<string> {
     const { openChannel, coordinator, library, signal } = this.#init
-    // A full disk or a failed backup must not use up a version.
-    const isRetry = !record.hasBegun && mayRepeat(record, this.#init.situation()?.history ?? '')
+    const isRetry = this.#takeRepeat(record, poll)
     if (isRetry) delete poll.settled
     await using pack = await openChannel(delegation.channel, poll.settled?.digest ?? '', signal)
     if (pack === undefined) return poll.settled?.note ?? ''

@@ -56,14 +56,14 @@ export async function scrubberOf(record: AppRecord): Promise<(text: string) => s
 export async function renderParts(
   { workloads }: CheckInit,
   release: AppRelease,
-  { values }: Deployment,
+  { wanted: { values }, installed }: AppRecord & { readonly wanted: Deployment },
   helm: () => Promise<Helm>,
 ): Promise<readonly RenderedPart[]> {
   const rendered: RenderedPart[] = []
   for (const part of release.parts) {
     const { objects, crds } = await (
       await helm()
-    ).render(part, values[part.name] ?? '', await workloads.kubeVersion())
+    ).render(part, values[part.name] ?? '', await workloads.kubeVersion(), installed.includes(part.name))
     const prerequisites = [...crds, ...objects.filter((each) => isOwnNamespace(each, release.namespace))]
     try {
       rendered.push({
@@ -98,9 +98,14 @@ export async function check(
     )
   const secrets = await secretsOf(record, wanted)
   let helm: Promise<Helm> | undefined
-  const parts = await renderParts(init, release, wanted, () => (helm ??= helmOf(init, release.id, signal)))
-  const dropsParts = record.installed.some((name) => !release.parts.some((part) => part.name === name))
-  if (helm !== undefined && (release.adopts || dropsParts)) await checkOwners(await helm, record, parts)
+  const parts = await renderParts(
+    init,
+    release,
+    { ...record, wanted },
+    () => (helm ??= helmOf(init, release.id, signal)),
+  )
+  const hasSeveralParts = record.installed.some((name) => release.parts.some((part) => part.name !== name))
+  if (helm !== undefined && hasSeveralParts) await checkOwners(await helm, record, parts)
   const objects = parts.flatMap((each) => each.objects).filter((each) => !isTest(each))
   if (objects.some(mayCreateSecrets)) return parts
   for (const object of objects) {

@@ -8,8 +8,16 @@ import type { Report } from './wire.ts'
 export function applicationsCurrent(
   items: readonly AppItem[],
   { details }: Report,
+  installBlocker?: string,
 ): ConditionDraft | undefined {
   const [type, text] = ['ApplicationsCurrent', appsText(items)] as const
+  if (items.length === 0 && installBlocker !== undefined)
+    return draft(
+      type,
+      'unknown',
+      'Applying',
+      `The applications of the install media are waiting: ${installBlocker}.`,
+    )
   if (text === '') return undefined
   const failed = items.find(({ step }) => step === 'failed')
   if (failed !== undefined)

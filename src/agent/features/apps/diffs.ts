@@ -6,6 +6,7 @@ import { type AppRecord, versionOf } from '../../../apps/record.ts'
 import { refused } from '../../../apps/release.ts'
 import type { Submission } from '../../../apps/request.ts'
 import { sameData } from '../../../core/model/same-data.ts'
+import { within } from '../../../system/time.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { check, type CheckInit, helmOf, objectsOf, scrubberOf, secretsOf } from './check.ts'
 import type { Coordinator } from './coordinator.ts'
@@ -37,7 +38,7 @@ export class Diffs {
     const diff = this.#begun.get(submission.signature) ?? diffOf(this.#init, record, signal)
     this.#begun.set(submission.signature, diff)
     for (const old of [...this.#begun.keys()].slice(0, -keptMax)) this.#begun.delete(old)
-    return Promise.race([diff, time.sleep(answerMs, signal).then(() => 'pending' as const)])
+    return (await within(time, answerMs, diff)) ?? 'pending'
   }
 }
 

@@ -8,5 +8,5 @@ export function isRefusal(error: unknown): error is MusterError {
 /** The cause of an error, to be part of a sentence. */
 export function causeOf(error: unknown): string {
   const text = isRefusal(error) ? String(error.details['detail'] ?? error.message) : messageOf(error)
-  return text.replace(/\.$/, '').replace(/^(The|Cannot|No|Not) /, (word) => word.toLowerCase())
+  return text.replace(/\.$/, '').replace(/^(The|There|Cannot|No|Not) /, (word) => word.toLowerCase())
 }

@@ -140,6 +140,7 @@ export class Holder implements Controller {
     }
     const release = await this.#init.library.get(id, (each) => blobsOf(each, [this.#architecture]), {
       onProgress,
+      skipsSync: true,
     })
     if (!release.architectures.includes(this.#architecture))
       throw new Error(`it is not built for ${this.#architecture}`)

@@ -45,6 +45,7 @@ export class Media implements Controller {
   #stick: { readonly id: string; readonly outcomes: Outcome[]; isDone: boolean } | undefined
   #condition: ConditionDraft | undefined
   #shownUntil = 0
+  #installBlocker: string | undefined
   readonly #install = { offers: 0, dueAt: Number.NEGATIVE_INFINITY }
 
   constructor(init: MediaInit) {
@@ -53,6 +54,11 @@ export class Media implements Controller {
 
   get condition(): ConditionDraft | undefined {
     return this.#condition
+  }
+
+  /** Why the site has not yet got the applications of the install media. */
+  get installBlocker(): string | undefined {
+    return this.#installBlocker
   }
 
   async reconcile(pass: Pass): Promise<void> {
@@ -67,6 +73,7 @@ export class Media implements Controller {
     if (time.now() < this.#install.dueAt || !(await exists(path))) return
     try {
       const items = await exchange.list()
+      this.#installBlocker = undefined
       const pack = await openPackFiles('the install media', [path])
       const requests = pack.head.apps.filter((each) => each.kind === 'request')
       for (const submission of requests) {
@@ -83,7 +90,7 @@ export class Media implements Controller {
       if ((await exchange.list()).some(isFirstInstallation))
         return void (this.#install.dueAt = time.now() + backoffMs(installRetries, this.#install.offers++))
     } catch (error) {
-      if (this.#isTemporary(error)) return
+      if (this.#isTemporary(error)) return void (this.#installBlocker = causeOf(error))
       logger.warn({ reason: 'AppFailed' }, causeOf(error))
     }
     await rm(path)

@@ -46,7 +46,7 @@ export type Question =
   | { readonly kind: 'diff'; readonly submission: Submission }
   | { readonly kind: 'list' }
 
-const heldMax = 4 * appLimits.apps
+const heldMax = 5 * appLimits.apps
 const message = text(appLimits.messageLength)
 const version = ownState({ release: hashCodec, version: versionCodec })
 const releases = list(hashCodec, heldMax)
