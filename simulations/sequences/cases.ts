@@ -190,7 +190,10 @@ export const cases: readonly Sequence[] = [
     'stick',
     { run: 'app remove', cut, losesPower: true },
   ),
-  fixed('application-is-restored', { nodes: 1 }, 'app apply', 'backup', 'app apply', 'restore', 'app apply'),
+  fixed('application-is-restored', { nodes: 1 }, 'app apply', 'backup', 'app apply', 'restore', 'app apply', {
+    run: 'restore, on new machines',
+    choices: { machines: 1, isOneMissing: false },
+  }),
   { ...seeded(52_900_551), name: '--case remove-on-a-node-that-has-just-joined' },
   { ...seeded(52_901_122), name: '--case backup-of-a-server-from-a-network-boot' },
 ]

@@ -30,7 +30,7 @@ export async function acceptLoss(owner: Owner): Promise<string> {
   const before = shop.last
   const output = await owner.must('volume backup', await shopRuns(owner))
   shop.accepted = [before, Infinity]
-  return /\d\S+Z/.exec(output)![0]
+  return /shop\/db +(\d\S+Z)/.exec(output)![1]!
 }
 
 /** These may take away the volumes' machine without a move. */
@@ -43,18 +43,28 @@ export async function keepingData(
   operation: (owner: Owner) => Promise<unknown>,
 ): Promise<void> {
   const shop = owner.site.shop!
+  const { cut, full, isRepeated } = owner.step
   // A node leaves even if no disk has room for its volumes.
-  const mayStrand =
-    losesMachine.includes(name) || (/^(leave|reset)$/.test(name) && owner.step.full !== undefined)
+  const mayStrand = losesMachine.includes(name) || (/^(leave|reset)$/.test(name) && full !== undefined)
+  const mayNeedHelp = /^(restore|recover)/.test(name) && Boolean(cut ?? full ?? isRepeated)
   if (mayStrand) await acceptLoss(owner)
   await operation(owner)
-  for (const { claim } of mayStrand ? shop.volumes : []) {
+  for (const { claim } of mayStrand || mayNeedHelp ? shop.volumes : []) {
     const { node, path } = shop.volumes.find((volume) => volume.claim === claim)!
     if (!owner.nodes.some((each) => each.name === node && existsSync(each.path(path))))
-      await owner.must(`volume move ${claim} --yes ${owner.signed}`, owner.pick(owner.nodes))
+      await bringBack(owner, claim)
   }
   await shopRuns(owner)
   shop.accepted = undefined
+}
+
+async function bringBack(owner: Owner, claim: string): Promise<void> {
+  const [line, on] = [`volume move ${claim} --yes ${owner.signed}`, owner.pick(owner.nodes)]
+  const { exit, stderr } = await owner.suffer(line, on, {})
+  if (exit === 0) return
+  const advice = /--from-node 12D\w+/.exec(stderr)?.[0]
+  demand(advice !== undefined, 'way out', stderr)
+  await owner.must(`${line} ${advice}`, on)
 }
 
 async function elsewhere(owner: Owner): Promise<Machine> {

@@ -47,6 +47,8 @@ export class Coordinator implements Controller {
   readonly everyMs = 2_000
   /** Wakes the applier. */
   readonly work: Wakeup = new Wakeup()
+  /** Wakes the off-site copies: the next backup of etcd names the release. */
+  readonly released: Wakeup = new Wakeup()
   /** What the last poll of each application's channel found. */
   readonly channelNotes: Map<string, string> = new Map()
   readonly #init: CoordinatorInit
@@ -99,6 +101,7 @@ export class Coordinator implements Controller {
     this.#records = [...this.#records.filter(({ name }) => name !== record.name), record].toSorted((a, b) =>
       a.name < b.name ? -1 : 1,
     )
+    if (record.step === 'running') this.released.wake()
     return next
   }
 

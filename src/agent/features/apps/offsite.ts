@@ -9,7 +9,7 @@ import { type Library, offsiteEnding } from './library.ts'
 import type { Memory } from './memory.ts'
 
 interface OffsiteInit extends Pick<AppPorts, 'offsite'>, Uses<'signal'> {
-  readonly coordinator: Pick<Coordinator, 'records'>
+  readonly coordinator: Pick<Coordinator, 'records' | 'released'>
   readonly library: Pick<Library, 'get'>
   readonly appStore: AppStore
   readonly memory: Memory
@@ -27,6 +27,7 @@ export function offsiteCopies({
   return {
     name: 'app-offsite',
     everyMs: 60_000,
+    wakeup: coordinator.released,
     hangsAfterMs: 24 * 3_600_000,
     failure: { reason: 'AppNotCopied', what: 'cannot copy a release off-site' },
     async reconcile() {

@@ -22,7 +22,7 @@ const faults = [
     state: 'orphaned',
     reason: 'VolumesOrphaned',
     text: "on this node's disk that the cluster does not know",
-    hint: 'Copy what you need into a new volume, then delete the directory.',
+    hint: 'If its claim is also stranded, run `muster volume move CLAIM`. Otherwise, copy what you need into a new volume, then delete the directory.',
   },
   {
     state: 'stranded',
