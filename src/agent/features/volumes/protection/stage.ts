@@ -39,24 +39,18 @@ export async function stage(
     )
   }
   // The owner goes on taking backups, and each deletes files that the previous catalog names.
-  const catchUp = async (error: unknown, left = catchUpsMax): Promise<void> => {
-    if (left === 0) throw error
-    const later = readCatalog(
-      await peers.ask(catalog.owner, 'catalog', { id: catalog.id }, work).catch(() => ''),
-      crypto,
-    )
-    if (
-      later?.id !== catalog.id ||
-      later.serial <= catalog.serial ||
-      !later.snapshots.some(({ id }) => id === snapshot.id)
-    )
-      throw error
-    requireEarlier(later, path)
-    catalog = later
-    await restore({}).catch((next: unknown) => catchUp(next, left - 1))
+  const restoreLatest = async (): Promise<void> => {
+    for (let round = 0; ; round++)
+      try {
+        return await restore({})
+      } catch (error) {
+        const later = round < catchUpsMax ? await laterCatalog(parts, catalog, work) : undefined
+        if (!later?.snapshots.some(({ id }) => id === snapshot.id)) throw error
+        requireEarlier(later, path)
+        catalog = later
+      }
   }
-  await restore({})
-    .catch(catchUp)
+  await restoreLatest()
     // This replaces damaged files from other copies.
     .catch(() => restore({ isThorough: true }))
     // The snapshot may not need those that no copy has.
@@ -65,6 +59,15 @@ export async function stage(
       await restore({ isThorough: true, isPartial: true }).catch(() => Promise.reject(error))
     })
   return null
+}
+
+async function laterCatalog(
+  { peers, crypto }: Parts,
+  { owner, id, serial }: Catalog,
+  work: Work,
+): Promise<Catalog | undefined> {
+  const found = readCatalog(await peers.ask(owner, 'catalog', { id }, work).catch(() => ''), crypto)
+  return found?.id === id && found.serial > serial ? found : undefined
 }
 
 /** A copy on this node would be evidence of the catalog's generations. */
