@@ -1473,7 +1473,8 @@ export const conditionCatalogue = {
         reasons: ['VolumesOrphaned'],
         cause:
           'This node has the directory of a volume that the cluster does not know, for example after a restore.',
-        action: 'Copy what you need into a new volume, then delete the directory.',
+        action:
+          'If its claim is also stranded, run `muster volume move CLAIM`. Otherwise, copy what you need into a new volume, then delete the directory.',
       },
     ],
   },
