@@ -7,6 +7,7 @@ import { pipeline } from 'node:stream/promises'
 import { namesInContainerd } from '../../../apps/image-names.ts'
 import type { ImageStore } from '../../../apps/ports.ts'
 import { type AppBlob, distinct, type PlatformImage } from '../../../apps/release.ts'
+import { noteBulkBytes } from '../../../system/bulk-heap.ts'
 import { exists } from '../../../system/files.ts'
 import { headOf, paddingOf, tarBytes, tarEnd } from '../../../system/tar.ts'
 
@@ -135,7 +136,11 @@ async function* ociArchive(
   yield json('oci-layout', { imageLayoutVersion: '1.0.0' })
   for (const blob of distinct([...images.values()].flatMap(({ manifest, blobs }) => [manifest, ...blobs]))) {
     yield headOf({ ...file, path: `blobs/sha256/${blob.sha256}` }, blob.bytes, 0)
-    yield* createReadStream(pathOf(blob), { highWaterMark: 2 ** 20 })
+    const content: AsyncIterable<Buffer> = createReadStream(pathOf(blob), { highWaterMark: 2 ** 20 })
+    for await (const bytes of content) {
+      noteBulkBytes(bytes.length)
+      yield bytes
+    }
     yield Buffer.alloc(paddingOf(blob.bytes))
   }
   const manifests = [...images].map(([name, { mediaType, manifest }]) => ({
