@@ -5,6 +5,7 @@ import type { Hash } from '../core/model/ids.ts'
 import { MusterError } from '../errors/index.ts'
 import type { Chunk } from '../os/releases/chunk-list.ts'
 import { cut } from '../os/releases/cut.ts'
+import { noteBulkBytes } from '../system/bulk-heap.ts'
 import {
   isCode,
   namesIn,
@@ -191,6 +192,7 @@ export class AppStore {
       advance(bytesOf(kept))
       for await (const bytes of streamChunks(chunks.slice(kept.length), read)) {
         await file.writeFile(bytes)
+        noteBulkBytes(bytes.length)
         advance(bytes.length)
       }
       if (!skipsSync) await file.sync()
