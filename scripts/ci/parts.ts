@@ -39,6 +39,7 @@ function whenIdle(part: Part): Part {
 /** What `.ci/run` runs. An emulated machine needs a core to keep up with its own timers, so no lab runs beside it. */
 export const ciStages: readonly Stage[] = [
   [[{ name: 'tools', argv: ['node', 'scripts/install-test-tools.ts'] }]],
+  [[tests('application', 'test:lab', [application])]],
   [
     [
       { name: 'images', argv: ['node', 'scripts/build-test-images.ts', 'a', 'panics'] },
@@ -59,7 +60,6 @@ export const ciStages: readonly Stage[] = [
       ),
     ],
   ],
-  [[tests('application', 'test:lab', [application])]],
 ]
 
 /** These only compute, so they run beside all stages of CI, and get the time that those leave. */
