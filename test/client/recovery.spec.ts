@@ -214,7 +214,7 @@ class Reporter extends Session {
       this.onRequest()
     }
     const answers = {
-      'GET /v1/status': { plan: this.site },
+      'GET /v1/status': { plan: this.site, conditions: [] },
       'GET /v1/volumes': {
         items: [
           { claim: 'shop/new', node: 'a', createdAt: 2 },

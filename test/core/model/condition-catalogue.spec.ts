@@ -21,7 +21,8 @@ it('has the reasons of a halted k3s and of a refused initial plan', () => {
 
 it.each<readonly [ConditionType, string, RegExp]>([
   ['ApiAddress', 'adapters/api-address/', /\.ts$/],
-  ['K3sReady', 'adapters/k3s/', /\.ts$/],
+  // The reasons in node-status.ts are those of a Kubernetes Node.
+  ['K3sReady', 'adapters/k3s/', /(?<!node-status)\.ts$/],
   ['Chartered', 'core/consensus/', /^(acceptor|consensus)\.ts$/],
   ['Chartered', 'core/node/', /^(bootstrap|decisions|connectivity)\.ts$/],
 ])('has the reasons for %s that %s makes', (type, folder, files) => {
