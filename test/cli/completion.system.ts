@@ -16,7 +16,7 @@ describe('completion', () => {
   })
 
   const answers: readonly (readonly [line: string, expected: readonly string[]])[] = [
-    ['muster st', ['start', 'status']],
+    ['muster st', ['start', 'status', 'stick']],
     [
       'muster get ',
       ['addresses', 'conditions', 'controllers', 'machines', 'members', 'nodes', 'peers', 'plan', 'volumes'],
