@@ -148,7 +148,7 @@ export const volumes = {
     shop.accepted = [from, to]
     await insist(owner, `volume restore shop/db shop/log --at ${at} --yes ${owner.signed}`)
     const on = await shopRuns(owner)
-    demand(shop.firstFound >= from && shop.firstFound <= to, 'data', 'the volume is not rewound')
+    demand(shop.rewoundTo >= from && shop.rewoundTo <= to, 'data', 'the volume is not rewound')
     demand((await setAside(owner)).includes(on.name), 'way back', 'what the restore replaced is gone')
   },
 

@@ -88,6 +88,10 @@ export class Machine {
     return this.#process?.run(() => performance.now()) ?? 0
   }
 
+  get hasBooted(): boolean {
+    return this.uptimeMs > bootMs
+  }
+
   get isServer(): boolean {
     return this.site.k3s.placeOf(this.index).etcd !== undefined
   }

@@ -22,8 +22,8 @@ export class Shop {
   /** By path. */
   objects: Record<string, PersistentVolume> = {}
   last = 0
-  /** The number with which the pod has last started. */
-  firstFound = 0
+  /** The last number with which the pod has started instead of its last write. */
+  rewoundTo = 0
   /** While the owner accepts a loss: the numbers with which the pod may start instead. */
   accepted: readonly [from: number, to: number] | undefined
   running: { readonly on: Machine; readonly volumes: readonly LocalVolume[] } | undefined
@@ -145,7 +145,7 @@ export class Shop {
         delete this.objects[podPath]
     } else if (
       !this.running &&
-      on &&
+      on?.hasBooted &&
       on.name === nodeName &&
       volumes.every(({ path }) => existsSync(on.path(path)))
     )
@@ -164,7 +164,8 @@ export class Shop {
       `the pod starts with ${found}, not ${from} to ${to}`,
     )
     this.#site.log(on, `the pod starts with ${found}`)
-    this.firstFound = this.last = found
+    if (found !== this.last) this.rewoundTo = found
+    this.last = found
     this.running = { on, volumes }
     this.isFrozen = false
   }
