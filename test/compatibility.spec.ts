@@ -7,7 +7,7 @@ import { surfaceOf } from './support/surface.ts'
 
 const today = new Set(await surfaceOf(fileURLToPath(new URL('..', import.meta.url))))
 
-it.each(['0.2.0', '0.3.0'])('keeps everything that scripts for %s can depend on', (release) => {
+it.each(['0.2.0', '0.3.0', '0.4.0'])('keeps everything that scripts for %s can depend on', (release) => {
   const file = new URL(`fixtures/surface-${release.replaceAll('.', '-')}.txt`, import.meta.url)
   const released = readFileSync(file, 'utf8').trimEnd().split('\n')
   expect(released.length).toBeGreaterThan(500)

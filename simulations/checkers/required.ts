@@ -27,6 +27,7 @@ const upgrades: readonly CoverageName[] = [
   'newest level reached from 0.1.0',
   'newest level reached from 0.2.0',
   'newest level reached from 0.3.0',
+  'newest level reached from 0.4.0',
 ]
 
 const forks: readonly CoverageName[] = coverageNames.filter((name) => name.startsWith('fork by '))

@@ -61,8 +61,11 @@ export function signedBy(operator: Identity, statement: Statement): SignedStatem
 }
 
 /** The version of muster with which a machine starts for the first time. */
-export function releaseOf({ old = [], previous = [], recent = [] }: Plan, index: number): MusterVersion {
+export function releaseOf(
+  { old = [], previous = [], recent = [], recentRelease = '0.3.0' }: Plan,
+  index: number,
+): MusterVersion {
   if (old.includes(index)) return '0.1.0'
   if (previous.includes(index)) return '0.2.0'
-  return recent.includes(index) ? '0.3.0' : 'current'
+  return recent.includes(index) ? recentRelease : 'current'
 }

@@ -1,4 +1,4 @@
-// Proves with the real agent and command line of 0.3.0 that its site is upgraded node by node, that its backup is restored, and
+// Proves with the real agent and command line of 0.4.0 that its site is upgraded node by node, that its backup is restored, and
 // that its command line still operates the upgraded site.
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ import { eventually } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { releasedProgram } from './support/release.ts'
 
-const released = isSkipped ? undefined : releasedProgram('0.3.0')
+const released = isSkipped ? undefined : releasedProgram('0.4.0')
 const lacks = released === undefined && !isSkipped ? ' (skipped: this checkout lacks the history)' : ''
 const program = [process.execPath, fileURLToPath(new URL('fixtures/either-release.ts', import.meta.url))]
 const [all, staying] = [
@@ -24,9 +24,9 @@ const [all, staying] = [
 ]
 
 it.skipIf(released === undefined)(
-  `a site of 0.3.0 is upgraded, restores its backup, and obeys its command line${skipNote}${lacks}`,
+  `a site of 0.4.0 is upgraded, restores its backup, and obeys its command line${skipNote}${lacks}`,
   async () => {
-    const options = { name: 'release-3', nodes: 3, expect: 2, controlPlane: 1, startAgents: false, program }
+    const options = { name: 'release-4', nodes: 3, expect: 2, controlPlane: 1, startAgents: false, program }
     await withLab(options, async (lab) => {
       const old = (...words: readonly string[]): Promise<string> => withOldCommand(lab, words)
       const firstKey = operatorKeyOf(lab.state)
@@ -34,7 +34,7 @@ it.skipIf(released === undefined)(
         ['--key', firstKey],
         ['--key', 'second.key'],
       ]
-      for (const { root } of lab.hosts) writeFileSync(join(root, 'old-release'), '0.3.0')
+      for (const { root } of lab.hosts) writeFileSync(join(root, 'old-release'), '0.4.0')
       await Promise.all(staying.map((host) => lab.start(host)))
       await settled(lab, staying, 1)
       await lab.start('h3')
@@ -87,7 +87,7 @@ it.skipIf(released === undefined)(
   900_000 * timeFactor,
 )
 
-/** Runs a command of 0.3.0 that has to succeed, in the lab's directory. Returns what it printed. */
+/** Runs a command of 0.4.0 that has to succeed, in the lab's directory. Returns what it printed. */
 async function withOldCommand(lab: Lab, words: readonly string[]): Promise<string> {
   const command = ['env', '-C', lab.state.directory, process.execPath, released!, ...words]
   const { code, stdout, stderr } = await lab.exec('h1', command, '', { timeoutMs: 300_000 * timeFactor })

@@ -9,9 +9,10 @@ import type { PlanHeader } from './plan.ts'
 //   3  plans carry the signatures behind their settings, and a request names the settings that it changes
 //   4  what was revoked cannot return, and a request for an epoch or a heal carries its bans and its new token;
 //      a maintenance window has weekdays and a time zone
+//   5  muster 0.5.0
 
 /** The highest level that this version understands. */
-export const levelMax = 4
+export const levelMax = 5
 
 /** The version of muster as a node's record shows it, with the highest level that the node understands. */
 export function announce(version: string, level: number): string {

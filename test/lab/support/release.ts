@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 const top = fileURLToPath(new URL('../../../', import.meta.url))
 
 /** The commit of each release. */
-const commits = { '0.1.0': 'd977bdf', '0.2.0': '1df88741', '0.3.0': '9cf75e00' }
+const commits = { '0.1.0': 'd977bdf', '0.2.0': '1df88741', '0.3.0': '9cf75e00', '0.4.0': 'e5826609' }
 
 export type Release = keyof typeof commits
 
