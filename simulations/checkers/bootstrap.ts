@@ -25,7 +25,8 @@ const rememberedMs = 300_000
  *  * `voters`: no vote from a machine that is not listed;
  *  * no vote for a charter of another setting or another spec than the voter's own, and none from a live system;
  *  * join beats init: no vote from a machine that was told of a certified plan by one whose word counts;
- *  * no newcomer follows a plan without fresh answers from a majority of its newest voters.
+ *  * no newcomer follows a plan without fresh answers from a majority of its newest voters. Under restricted
+ *    admission that includes a voter that missed the charter, whose own word counts beside another's.
  */
 export function bootstrapChecker(world: () => World, violations: Violations): Watcher {
   /** By machine: identities that it had written down before this turn. */
@@ -104,7 +105,9 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
     const [first, newest] = [headers[0], headers.at(-1)]
     const self = machine.identity?.id ?? ''
     if (first === undefined || newest === undefined || first.generation !== 0) return
-    if (first.voters.includes(self) || (headers.length === 1 && counting.has(machine.index))) return
+    const isNamed = first.voters.includes(self)
+    if (headers.length === 1 && (isNamed || counting.has(machine.index))) return
+    if (isNamed && (machine.token.admission === 'open' || machine.release !== 'current')) return
     // A node whose own vote founded the cluster is no newcomer.
     if (links[0]?.certificate.votes.some(({ voter }) => voter === self) === true) return
     const words = told.get(machine.index)
@@ -112,7 +115,8 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
     const answered = newest.voters.filter((id) =>
       [id, world().identities.get(id)].some((teller) => words?.has(`${teller} ${first.clusterId}`)),
     )
-    if (2 * answered.length <= newest.voters.length)
+    const own = isNamed && answered.length > 0 ? newest.voters.filter((id) => id === self) : []
+    if (2 * new Set([...answered, ...own]).size <= newest.voters.length)
       broken(machine, `follows a plan on the word of ${answered.length} of ${newest.voters.length} voters`)
   }
 

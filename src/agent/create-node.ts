@@ -12,6 +12,12 @@ import { bootstrapOf, specOf } from './token-config.ts'
 /** Drivers and cables can take this long after a boot. The agent starts without them. */
 const linksUpWithinMs = 180_000
 
+/** The muster OS boots unattended, perhaps slowly, and often before it is cabled. This counts from the agent's start. */
+const cabledWithinMs = 600_000
+
+/** Spanning tree blocks a new port for 30 s, and for 50 s after a change of topology. */
+const heardWithinMs = 60_000
+
 /** The core of this node, with what was read at the start. */
 export async function createNode(
   components: Components,
@@ -21,6 +27,9 @@ export async function createNode(
   const running = await components.installations?.running?.().catch((error: unknown): undefined => {
     logger.warn({ reason: 'SystemUnseen' }, errorText(error))
   })
+  // An owner who sets a delay knows the network.
+  const hasDelay = config.bootstrapDelayMs > 0
+  const awaitsCable = components.installations !== undefined && !hasDelay
   return new ClusterNode({
     ...components,
     networkId: keys.networkId,
@@ -29,7 +38,8 @@ export async function createNode(
     bootstrap: bootstrapOf(config, token),
     isBootstrapInToken: token.bootstrap !== undefined,
     bootstrapDelayMs: Math.max(config.bootstrapDelayMs, components.subnetwork?.listenMs ?? 0),
-    linkWaitMs: Math.max(0, linksUpWithinMs - uptime() * 1_000),
+    listenMs: hasDelay ? Math.min(config.bootstrapDelayMs, heardWithinMs) : heardWithinMs,
+    linkWaitMs: awaitsCable ? cabledWithinMs : Math.max(0, linksUpWithinMs - uptime() * 1_000),
     ignoredNetworkId: components.subnetwork?.ignored,
     admission: config.admission,
     ...(config.voucher === undefined

@@ -8,7 +8,7 @@ export interface NewMachine {
   readonly isJoining: boolean
 }
 
-/** With `expect: 1`, a machine that hears no node for seconds bootstraps a second cluster. This outlasts a node's reboot. */
+/** With `expect: 1`, a machine that hears no node for a minute bootstraps a second cluster. This outlasts a node's reboot. */
 const joinDelay = '1h'
 
 /**

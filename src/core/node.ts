@@ -313,7 +313,7 @@ export class ClusterNode {
         const { endpoints, localNetworks, linkUp } = event
         const { facts } = this.#membership.own().record
         this.#connectivity.linkChanged(linkUp, localNetworks)
-        if (linkUp) this.#decisions.linkUp()
+        this.#decisions.linkChanged(linkUp, localNetworks)
         return this.#membership.update({ endpoints, facts: { ...facts, localNetworks } }, now)
       }
     }

@@ -16,6 +16,11 @@ export interface CloudConfigValues {
   readonly more?: string
 }
 
+/** A line below `bootstrap:`. A lab's switch forwards at once, so a single machine need not listen for a minute. */
+export function shortListening(expect: number): string {
+  return expect === 1 ? '    delay: 10s\n' : ''
+}
+
 /** The cloud-config of a lab, the same for every host. */
 export function labCloudConfig(values: CloudConfigValues): string {
   const discovery = values.mdns ? '' : '  discovery:\n    mdns: false\n    beacon: false\n'
@@ -30,7 +35,7 @@ muster:
   token: ${values.token}
 ${access.join('')}  bootstrap:
     expect: ${values.expect}
-  control_plane: ${values.controlPlane}
+${shortListening(values.expect)}  control_plane: ${values.controlPlane}
 ${discovery}${peers}${values.more ?? ''}`
 }
 

@@ -56,7 +56,7 @@ it.skipIf(isSkipped)(
 it.skipIf(isSkipped)(
   `auto founds one cluster of five, and says what it does not promise${skipNote}`,
   async () => {
-    const config = labConfig('{auto: true}', '  timers: {settle: 8s}\n')
+    const config = labConfig('{auto: true, delay: 1s}', '  timers: {settle: 8s}\n')
     await withLab({ name: 'auto', nodes: 5, k3s: '', config }, async (lab) => {
       await until(lab, 'agents speak', 30, (said) => said.size === 5)
       const { stdout } = await lab.exec('h1', ['muster', 'why'])

@@ -31,14 +31,12 @@ import type { AdmissionControl } from './admission-control.ts'
 import type { Execution } from './execution.ts'
 import type { History } from './history.ts'
 import type { Keyring } from './keyring.ts'
+import { Listening } from './listening.ts'
 import type { NodeView } from './node-view.ts'
 import type { NodeContext } from './outbox.ts'
 import type { Refusals } from './refusals.ts'
 import { SeenIdentities } from './seen.ts'
 import type { Statements } from './statements.ts'
-
-/** How long a node that could bootstrap alone first listens for an existing cluster. */
-const listenMs = 10_000
 
 /** How long a site with remote nodes waits with its charter, for relayed links to become direct and records to show that. */
 const pathsSettleMs = 3_000
@@ -68,6 +66,7 @@ export class Decisions {
   readonly #sources: DecisionSources
   readonly #consensus: Consensus
   readonly #seen: SeenIdentities
+  readonly #listening: Listening
   readonly #specHash: Hash
   readonly #offered = new Memo<CharterTerms | undefined>()
   readonly #electors = new Memo<readonly NodeId[]>()
@@ -76,8 +75,6 @@ export class Decisions {
   readonly #ballots = new TokenBuckets(ballotsPerSecond, ballotsAtOnce)
   #isSeenToWrite = false
   #lastNewIdentityAt: Instant
-  /** When the machine first had a network link. */
-  #linkUpAt: Instant = Number.POSITIVE_INFINITY
   /** When this node may propose a charter for a site with remote nodes. */
   #pathsSettledAt: Instant | undefined
   #planning: readonly Wait[] = []
@@ -91,6 +88,7 @@ export class Decisions {
     this.#context = context
     this.#sources = sources
     this.#seen = new SeenIdentities(stored.values.seen)
+    this.#listening = new Listening(context.init)
     this.#specHash = settingsDigest(context.init)
     this.#lastNewIdentityAt = context.moment.now
     this.#consensus = new Consensus(
@@ -127,10 +125,7 @@ export class Decisions {
   get holdMs(): number {
     const { init, moment } = this.#context
     const { bootstrap } = init
-    // A node that bootstraps alone would otherwise miss the cluster that it belongs to.
-    const isAlone = bootstrap.mode !== 'auto' && charterQuorum(bootstrap, 0) === 1
-    const listensFrom = Math.min(this.#linkUpAt, init.now + (init.linkWaitMs ?? 0))
-    const enabledAt = Math.max(init.now + init.bootstrapDelayMs, isAlone ? listensFrom + listenMs : 0)
+    const enabledAt = Math.max(init.now + init.bootstrapDelayMs, this.#listening.until)
     const settledAt = bootstrap.mode === 'auto' ? this.#lastNewIdentityAt + init.spec.timers.settleMs : 0
     return Math.max(0, Math.max(enabledAt, settledAt) - moment.now)
   }
@@ -182,8 +177,8 @@ export class Decisions {
     else outbox.remember(write)
   }
 
-  linkUp(): void {
-    this.#linkUpAt = Math.min(this.#linkUpAt, this.#context.moment.now)
+  linkChanged(hasLink: boolean, networks: readonly string[]): void {
+    this.#listening.linkChanged(hasLink, networks, this.#context.moment.now)
   }
 
   peerUp(peer: NodeId): void {

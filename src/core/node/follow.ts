@@ -153,13 +153,18 @@ export class Follow {
     const header = chain.newest?.plan.header
     if (header === undefined || isOwn) return undefined
     const { clusterId, generation, voters } = header
-    const have = voters.filter((voter) => {
+    const answered = voters.filter((voter) => {
       const announced = this.#announced.get(voter)
       if (!this.#sources.isLetIn(voter)) return false
       return (
         announced !== undefined && announced.clusterId === clusterId && announced.generation <= generation
       )
     })
+    // This node holds no plan, so it has voted for no newer one. But any plan can name it: another voter must agree.
+    const isVoter = voters.includes(this.#self) && chain.headers[0]!.header.voters.includes(this.#self)
+    const have = voters.filter(
+      (voter) => answered.includes(voter) || (voter === this.#self && isVoter && answered.length > 0),
+    )
     const need = majorityOf(voters.length)
     if (have.length >= need) return undefined
     return { clusterId, generation, have, need, missing: voters.filter((voter) => !have.includes(voter)) }

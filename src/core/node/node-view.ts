@@ -42,6 +42,8 @@ export interface NodeInit {
   readonly bootstrapDelayMs: number
   /** How long after the start a network link may still be coming up. Left out: none is. */
   readonly linkWaitMs?: number
+  /** How long others may take to be heard over a new link. Left out: the switch forwards at once. */
+  readonly listenMs?: number
   readonly spec: ClusterSpec
   readonly facts: NodeFacts
   /** The configuration gives this node the role `witness`; `startsAsWitness` says whether that applies yet. */

@@ -6,6 +6,7 @@ import { imageFiles, k3sMark } from '../../os/model/layout.ts'
 import { sectionContent } from '../../os/model/pe.ts'
 import { MusterError, usage } from '../../errors/index.ts'
 import { readAt } from '../../system/read-at.ts'
+import { shortListening } from '../cloud-config.ts'
 import { isAlive } from '../processes.ts'
 import { thisProgram } from '../../system/this-program.ts'
 import { findAccelerator } from './accelerator.ts'
@@ -236,7 +237,7 @@ ${secureBoot === true ? '  encrypt: tpm\n' : ''}${install}muster:
   token: ${token}
   bootstrap:
     expect: ${expect}
-${k3s ? (isSlow ? etcdPatience : '') : noK3s}${isSlow ? patience : ''}${more}`
+${shortListening(expect)}${k3s ? (isSlow ? etcdPatience : '') : noK3s}${isSlow ? patience : ''}${more}`
 }
 
 const noK3s = `  k3s:

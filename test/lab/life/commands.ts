@@ -138,7 +138,10 @@ async function rotateToken(site: Site): Promise<string> {
   const { file, token } = site
   noteToken(site, await sign(site, 'token', 'rotate'))
   await settled(site)
-  const late = await install(site, file.replace(/expect: \d+/, 'expect: 1'))
+  const late = await install(
+    site,
+    file.replace(/expect: \d+(\n {4}delay: \w+)?/, 'expect: 1\n    delay: 10s'),
+  )
   site.outside.set(late, { why: 'old token', token })
   await settled(site)
   // Longer than a machine listens before it bootstraps alone.

@@ -55,7 +55,7 @@ export async function prepareDisk(
     const text = `#cloud-config
 muster:
   token: ${token}
-  bootstrap: {expect: 1}
+  bootstrap: {expect: 1, delay: 10s}
   k3s: {enabled: ${enabled}}
 `
     const { imageId } = await installOnPath(installer, disk, {
