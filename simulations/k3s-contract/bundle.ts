@@ -9,3 +9,6 @@ export async function bundleDouble(file: string): Promise<void> {
     output: { file, format: 'esm', codeSplitting: false },
   })
 }
+
+// `node bundle.ts FILE`, for a rehearsal that is started in a checkout.
+if (import.meta.main) await bundleDouble(process.argv[2] ?? '')

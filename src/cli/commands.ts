@@ -21,6 +21,7 @@ import { keyCommands } from './commands/key.ts'
 import { kubeconfigCommand } from './commands/kubeconfig.ts'
 import { labHostCommands } from './commands/lab-hosts.ts'
 import { labImageCommands } from './commands/lab-images.ts'
+import { labRehearseCommand } from './commands/lab-rehearse.ts'
 import { labCommands } from './commands/lab.ts'
 import { netbootCommands } from './commands/netboot.ts'
 import { netcheckCommand } from './commands/netcheck.ts'
@@ -112,6 +113,7 @@ export const sections: readonly Section[] = [
   section(
     'Run a lab on this computer',
     ...labCommands,
+    labRehearseCommand,
     labDashboardCommand,
     ...labHostCommands,
     ...labImageCommands,

@@ -10,6 +10,8 @@ import { installedConfigOf, installHost } from './machine/disk.ts'
 import { machineState, startMachine } from './machine/power.ts'
 import { type Enclosure, runInside, startHostNamespaces, type Wiring, wiringOnLan } from './namespaces.ts'
 import { faultRules } from './network-faults.ts'
+import { installOs } from './os/disk.ts'
+import { dropUnwritten, osAgentPid, startOs, stateWithoutAgent, systemdOf, withinOs } from './os/host.ts'
 import { environmentIn, placeOf, type Resident, routerName } from './places.ts'
 import {
   commandLineOf,
@@ -46,7 +48,8 @@ export function machineOf(state: LabState, name: string): { enclosure: Enclosure
     : state.extras?.find((each) => each.name === name)
   if (other !== undefined) return { enclosure: { ...switchOf(state), init: other.init }, root: other.root }
   const host = hostOf(state, name)
-  return { enclosure: enclosureOf(state, host), root: host.root }
+  const enclosure = enclosureOf(state, host)
+  return { enclosure: host.bootsOs ? withinOs(enclosure, host) : enclosure, root: host.root }
 }
 
 function enclosureAt(state: Omit<LabState, 'hosts'>, name: string, init: ProcessReference): Enclosure {
@@ -55,7 +58,8 @@ function enclosureAt(state: Omit<LabState, 'hosts'>, name: string, init: Process
 
 /** Path of the API socket of a host's agent. */
 export function socketOf(host: LabHost): string {
-  return join(host.root, 'run/muster/agent.sock')
+  const systemd = host.bootsOs && systemdOf(host)
+  return join(systemd ? `/proc/${systemd.pid}/root` : host.root, 'run/muster/agent.sock')
 }
 
 /** Path of the log of a host's agent. */
@@ -78,7 +82,9 @@ export async function makeHost(
   writeFileSync(join(root, 'etc/hostname'), `${name}\n`)
   writeFileSync(join(root, 'etc/muster/config.yaml'), cloudConfig, { mode: 0o600 })
   if (state.machine !== undefined) installHost(root, { image: state.machine.image, cloudConfig })
-  return { name, index, root, init: await powerOn(state, { name, index, root }) }
+  if (state.bootsOs) await installOs(root)
+  const host = { name, index, root, ...(state.bootsOs && { bootsOs: state.bootsOs }) }
+  return { ...host, init: await powerOn(state, host) }
 }
 
 /** Creates a machine that runs no agent. */
@@ -105,7 +111,7 @@ async function powerOn(
   const init = await startHostNamespaces(switchOf(state), host, wiringOf(state, host), groups)
   try {
     settleFirstProcess(groups)
-    await prepareForPods(enclosureAt(state, host.name, init), state, host.root)
+    if (!host.bootsOs) await prepareForPods(enclosureAt(state, host.name, init), state, host.root)
     return init
   } catch (error) {
     await endProcess(init)
@@ -117,6 +123,7 @@ async function powerOn(
 export async function startAgent(labName: string, hostName: string): Promise<void> {
   const { state, host } = await switchOn(labName, hostName)
   if (agentPid(state, host) !== undefined) return
+  if (host.bootsOs) return startOs(enclosureOf(state, host), host, logOf(host))
   if (state.machine !== undefined && machineState(host) !== 'up') {
     if (machineState(host) === 'starting') return
     const programs = join(state.directory, 'bin')
@@ -137,7 +144,10 @@ export async function startAgent(labName: string, hostName: string): Promise<voi
 export async function endAgent(state: LabState, host: LabHost, how: 'SIGKILL' | 'SIGTERM'): Promise<void> {
   const pid = agentPid(state, host)
   if (pid === undefined) return
-  signal(pid, how)
+  // Otherwise systemd would start it again, as it does after SIGKILL.
+  if (host.bootsOs && how === 'SIGTERM')
+    await runInside(machineOf(state, host.name).enclosure, ['systemctl', 'stop', '--no-block', 'muster'])
+  else signal(pid, how)
   // A stopped process handles SIGTERM only after it is resumed.
   if (how === 'SIGTERM') signal(pid, 'SIGCONT')
   if (await trueWithin(() => agentPid(state, host) !== pid, 15_000)) return
@@ -148,6 +158,7 @@ export async function endAgent(state: LabState, host: LabHost, how: 'SIGKILL' | 
 /** Cuts the host's power: all its processes, links and devices are gone immediately; the disk stays. */
 export async function cutPower(host: LabHost): Promise<void> {
   if (!isAlive(host.init)) return
+  if (host.bootsOs) await dropUnwritten(host)
   signal(host.init.pid, 'SIGKILL')
   if (await trueWithin(() => !isAlive(host.init), 1_000)) return
   await thawGroups(dirname(host.root), host.name)
@@ -164,6 +175,7 @@ export async function wipeHost(state: LabState, host: LabHost): Promise<void> {
     mkdirSync(join(host.root, directory), { recursive: true, mode: 0o700 })
   }
   writeFileSync(join(host.root, 'etc/machine-id'), `${randomBytes(16).toString('hex')}\n`)
+  if (host.bootsOs) await installOs(host.root)
   if (state.machine === undefined) return
   installHost(host.root, { image: state.machine.image, cloudConfig: installedConfigOf(host.root) })
 }
@@ -183,6 +195,7 @@ export async function setPaused(state: LabState, host: LabHost, paused: boolean)
 export function agentState(state: LabState, host: LabHost): AgentState {
   if (!isAlive(host.init)) return 'off'
   const pid = agentPid(state, host)
+  if (pid === undefined && host.bootsOs) return stateWithoutAgent(host)
   if (pid === undefined) return machineState(host) === 'starting' ? 'starting' : 'stopped'
   return isStopped(pid) ? 'paused' : 'running'
 }
@@ -190,6 +203,7 @@ export function agentState(state: LabState, host: LabHost): AgentState {
 /** Id of the agent's process, as seen from this process. Found by the command line, so that it is never out of date. */
 export function agentPid(state: LabState, host: LabHost): number | undefined {
   if (!isAlive(host.init)) return undefined
+  if (host.bootsOs) return osAgentPid(host)
   const expected = [...state.program, 'agent', '--root', host.root]
   return descendantsOf(host.init.pid).find((pid) => {
     const found = commandLineOf(pid)

@@ -29,6 +29,8 @@ import {
   type LabGoal,
   observeHosts,
 } from './observe.ts'
+import { osEnvironment } from './os/host.ts'
+import { inFolder, laptop, laptopEnvironment } from './os/laptop.ts'
 import { environmentIn, freeAddress, type Location, locationIn, placeOf } from './places.ts'
 import { descendantsOf, isAlive } from './processes.ts'
 import { isRelay, relayLogOf, relayOf, startRelay } from './relay.ts'
@@ -161,7 +163,12 @@ export class Lab {
     const { enclosure, root } = machineOf(state, machine)
     mkdirSync(root, { recursive: true, mode: 0o700 })
     const log = join(mkdtempSync(join(root, 'spawned-')), 'output.log')
-    return startInBackground(enclosure, command, log, this.#environment(state, machine))
+    return startInBackground(
+      enclosure,
+      inFolder(state, machine, command),
+      log,
+      this.#environment(state, machine),
+    )
   }
 
   /** Runs a command on a host with the terminal of this process, and passes signals on. Returns its exit code. */
@@ -294,13 +301,15 @@ export class Lab {
 
   #entered(host: string, command: readonly string[]): { state: LabState; entered: string[] } {
     const state = this.state
-    return { state, entered: enterCommand(machineOf(state, host).enclosure, command) }
+    return { state, entered: enterCommand(machineOf(state, host).enclosure, inFolder(state, host, command)) }
   }
 
   /** On a host, `muster` is this program and talks to that host's agent, and `kubectl` to its k3s. */
   #environment(state: LabState, host: string): Record<string, string> {
     const environment = labEnvironment(state.toolRoot)
     const { root } = machineOf(state, host)
+    if (state.bootsOs)
+      return host === laptop.name ? laptopEnvironment(state, environment) : osEnvironment(environment)
     return {
       ...environment,
       ...environmentIn(placeOf(state.places, host)),

@@ -9,6 +9,8 @@ import type { LabState } from './state.ts'
 // Gives each host private copies of the paths that k3s uses regardless of its flags. Hosts that shared them
 // would kill each other's pods. All mounts are in the host's own namespace: they are gone with its power.
 
+export const ownCgroups: string = embeddedText(new URL('own-cgroups.sh', import.meta.url))
+export const sharedKernel: string = embeddedText(new URL('shared-kernel.sh', import.meta.url))
 const k3sMounts = embeddedText(new URL('k3s-mounts.sh', import.meta.url))
 
 /** Makes a host that has just been switched on fit to run pods. */
@@ -17,7 +19,7 @@ export async function prepareForPods(
   lab: Omit<LabState, 'hosts'>,
   root: string,
 ): Promise<void> {
-  await runInside(enclosure, ['sh', '-c', k3sMounts, 'sh', lab.directory, root])
+  await runInside(enclosure, ['sh', '-c', ownCgroups + k3sMounts + sharedKernel, 'sh', lab.directory, root])
   if (!hasOneTree()) allowOldControlGroups(root)
   if (lab.containerImages !== undefined) await linkImages(root, lab.containerImages)
   // A host that boots an image applies its whole configuration itself.
@@ -42,7 +44,7 @@ async function writeSiteFiles(root: string): Promise<void> {
 }
 
 /** From Kubernetes 1.35 on, the kubelet ends where it finds cgroup v1. */
-function allowOldControlGroups(root: string): void {
+export function allowOldControlGroups(root: string): void {
   const directory = join(root, 'etc/rancher/k3s/config.yaml.d')
   mkdirSync(directory, { recursive: true, mode: 0o755 })
   // `+`: adds to the arguments that the plan sets.

@@ -14,6 +14,8 @@ export interface LabHost {
   readonly init: ProcessReference
   /** The host's own directory: `etc`, `var`, `run` and the agent's log are below it. */
   readonly root: string
+  /** Set if it boots the muster OS from its disk (os/). Then `root` has only that disk, the ESP's files and the log. */
+  readonly bootsOs?: true
 }
 
 /** A place whose router runs. */
@@ -48,6 +50,8 @@ export interface LabState {
     /** How long a start of a host may take to become healthy. */
     readonly healthSeconds: number
   }
+  /** Set in a rehearsal, whose hosts are installed from a site's ISO. */
+  readonly bootsOs?: true
   /** Control groups of the lab, one in each tree. Only a lab that runs pods has them. */
   readonly groups?: readonly string[]
   /** Directory into which tools were unpacked, laid out like `/`; empty if the machine has them installed. */

@@ -23,6 +23,10 @@ export const packageOf = {
   busybox: 'busybox-static',
   iptables: 'iptables',
   ping: 'iputils-ping',
+  'systemd-nspawn': 'systemd-container',
+  mcopy: 'mtools',
+  'mkfs.vfat': 'dosfstools',
+  mke2fs: 'e2fsprogs',
   'qemu-system-x86_64': 'qemu-system-x86',
 } as const
 

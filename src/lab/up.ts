@@ -15,6 +15,8 @@ import { readLabImage } from './machine/lab-image.ts'
 import { brokenK3s } from './machine/power.ts'
 import { labVoucher, admitHost, operatorKeyOf } from './operator.ts'
 import { namespaceBlocker, startSwitch } from './namespaces.ts'
+import { laptop } from './os/laptop.ts'
+import { prepareRehearsal, type Rehearsal } from './os/rehearsal.ts'
 import { isHost, isReachable, layoutOf, newPlace, type PlaceLayout, planPlaces } from './places.ts'
 import { isAlive } from './processes.ts'
 import { relayKeysOf, relayMachine, relayOf, relayPlace, startRelay } from './relay.ts'
@@ -50,6 +52,8 @@ export interface LabOptions {
   readonly image?: string
   /** How long a host with an image may take to become healthy after a start; default: 120. */
   readonly healthSeconds?: number
+  /** The site whose ISO the hosts are installed from. They boot its root, and a machine `laptop` has a copy of its folder. */
+  readonly rehearsal?: Rehearsal
   /** Text of the cloud-config for all hosts; default: one with a new token. */
   readonly config?: string
   readonly network?: NetworkMode
@@ -85,7 +89,7 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
   const name = options.name ?? labDefaults.name
   const network = options.places === undefined ? (options.network ?? 'default-route') : 'nat'
   const asked = options.nodes ?? labDefaults.nodes
-  const { relay = false, say = () => undefined } = options
+  const { rehearsal, relay = false, say = () => undefined } = options
   if (relay && (!isPlacesMode(network) || options.config !== undefined)) {
     const detail = '--relay needs --network nat, symmetric-nat, cloud or no-udp, and no --config'
     throw new MusterError('ERR_USAGE', { detail })
@@ -101,7 +105,8 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
     throw usage(`a lab has 1 to ${labHostsMax} hosts, not ${nodes}`)
   }
   const rootless = process.getuid?.() !== 0
-  const runsPods = options.k3s === undefined ? options.pods === true : options.k3s !== ''
+  const runsPods =
+    rehearsal !== undefined || (options.k3s === undefined ? options.pods === true : options.k3s !== '')
   if (runsPods && rootless) throw new MusterError('ERR_LAB_RIGHTS', { detail: 'running pods requires root' })
   const image = options.image === undefined ? undefined : readLabImage(options.image).manifest
   refuseExisting(name)
@@ -129,7 +134,7 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
       expect,
       controlPlane,
       program,
-      ...(await writeK3s(directory, k3s, toolRoot)),
+      ...(rehearsal === undefined ? await writeK3s(directory, k3s, toolRoot) : { k3s: '', bootsOs: true }),
       ...(runsPods ? { groups: createLabGroups(directory) } : {}),
       ...(image === undefined
         ? {}
@@ -148,9 +153,11 @@ export async function startLab(options: LabOptions = {}): Promise<LabState> {
     // So that `lab exec h1 -- muster status` works.
     writeScript(directory, 'muster', program)
     if (base.machine !== undefined) writeProgram(directory, 'broken-k3s', brokenK3s(base.k3s))
+    if (rehearsal !== undefined) await prepareRehearsal(directory, rehearsal, k3s)
     const indices = Array.from({ length: nodes }, (_, position) => position + 1)
     const hosts = await Promise.all(indices.map((index) => makeHost(base, index, cloudConfig)))
     const others = places.flatMap(({ residents }) => residents.filter((each) => !isHost(each)))
+    if (rehearsal !== undefined) others.push(laptop)
     const extras = await Promise.all(others.map((extra) => makeExtra(base, extra)))
     const state = { ...base, hosts, ...(extras.length > 0 ? { extras } : {}) }
     labHome.save(state)
@@ -224,6 +231,7 @@ async function settle(state: LabState, index: number, place: string | undefined)
 function toolsFor(options: LabOptions, runsPods: boolean): ToolName[] {
   const tools: ToolName[] = ['unshare', 'ip', 'nft', 'ping']
   if (options.places !== undefined || runsPods) tools.push('conntrack')
+  if (options.rehearsal !== undefined) tools.push('systemd-nspawn', 'mcopy', 'mkfs.vfat', 'mke2fs')
   if (options.k3s === undefined) tools.push('etcd', 'etcdctl', 'openssl')
   if (/\b(api_address|eip):/.test(options.config ?? '')) tools.push('keepalived')
   return tools

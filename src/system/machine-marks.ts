@@ -8,6 +8,8 @@ export const machineMarks = {
   persistFailed: '/run/muster/persist-failed',
   /** JSON: a `DataDiskState`. Exists if the configuration has data disks. */
   dataDisks: '/run/muster/data-disks.json',
+  /** Exists if this system runs in a container of `muster lab rehearse`. */
+  rehearsal: '/run/muster/rehearsal',
   /** Public keys that may sign images, one file each. */
   imageKeys: '/usr/lib/muster/image-keys',
 } as const

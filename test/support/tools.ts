@@ -52,6 +52,7 @@ export const testPackages: Packages = {
   swtpm: 'swtpm',
   systemd: 'systemd-analyze',
   'systemd-boot-efi': '/usr/lib/systemd/boot/efi',
+  'systemd-container': 'systemd-nspawn',
   tcsh: 'tcsh',
   'tinyproxy-bin': 'tinyproxy',
   'tpm2-tools': 'tpm2',

@@ -46,6 +46,18 @@ export function labHints(
   ]
 }
 
+/** The same for a rehearsal, which is operated from its own laptop. */
+export function rehearsalHints(name: string): readonly (readonly [what: string, command: string])[] {
+  const lab = spelledCommand('lab', name)
+  return [
+    ['show the applications', lab('exec laptop', ' -- muster app status')],
+    ['work in a copy of the folder', lab('exec laptop', ' -- bash')],
+    ['look at a machine', lab('exec h1', ' -- systemctl status muster')],
+    ['cut its power', `${lab('kill --power h1')}; ${lab('start h1')}`],
+    ['end the rehearsal', lab('down')],
+  ]
+}
+
 /** Builds a newer image and rolls it out. */
 function upgradeHint(
   directory: string,

@@ -29,9 +29,11 @@ version and optional faults. FAULT is \`panic\` or \`hang\` (of the kernel), \`n
   {
     path: ['lab', 'boot'],
     summary: 'Select the image that a lab host boots, like a boot loader (called by the host)',
-    flags: rootFlag,
+    flags: { ...rootFlag, os: { type: 'boolean', summary: 'also mount its root, like the initrd' } },
     examples: ['muster lab boot --root DIR'],
     run: async (invocation) => {
+      if (invocation.flags.isSet('os'))
+        return (await import('../../lab/os/disk.ts')).mountNextImage(rootOf(invocation))
       const { startNextImage } = await import('../../lab/machine/boot.ts')
       const { version, fault } = startNextImage(rootOf(invocation))
       invocation.terminal.stderr.write(`starting version ${version}\n`)

@@ -16,7 +16,7 @@ import { checkedConfig } from '../checked-config.ts'
 import { k3sFile } from '../k3s-release.ts'
 import { type Command, type Flag, type Invocation, outputFlag, timeFlag } from '../command.ts'
 import { formatOf, resourceText } from '../render.ts'
-import { labHints } from './lab-hints.ts'
+import { labHints, rehearsalHints } from './lab-hints.ts'
 import { labNameFlag, refuseBesideConfig, reportOutcome, spelledCommand } from './lab-outcome.ts'
 
 /** The lab that `--name` names. Throws ERR_LAB_ABSENT. */
@@ -25,7 +25,7 @@ export async function labOf({ flags }: Invocation): Promise<Lab> {
   return openLab(flags.text('name'))
 }
 
-const waitFlags: Readonly<Record<'wait' | 'timeout', Flag>> = {
+export const waitFlags: Readonly<Record<'wait' | 'timeout', Flag>> = {
   wait: {
     type: 'string',
     value: 'GOAL',
@@ -178,10 +178,7 @@ async function up(invocation: Invocation): Promise<ExitCode> {
   const controlPlane = flags.text('control-plane')
   const expect = flags.text('expect')
   const admission = flags.text('admission')
-  const named = flags.text('k3s')
-  const k3s = named && (await k3sFile(named, 'program', invocation))
-  // The hosts reach no registry. For a path instead of a version, this does nothing.
-  if (named !== undefined) await k3sFile(named, 'airgap', invocation)
+  const k3s = await k3sOf(invocation)
   const config = flags.text('config')
   const image = flags.text('image')
   const options: LabOptions = {
@@ -200,8 +197,6 @@ async function up(invocation: Invocation): Promise<ExitCode> {
     ...(config === undefined ? {} : { config: await checkedConfig(config, terminal, 'agent') }),
   }
   const goal = flags.text('wait') ?? 'active'
-  if (k3s !== undefined && !(isExecutable(k3s) && statSync(k3s).isFile()))
-    throw usage(`--k3s: ${k3s} is not an executable file`)
   if (goal !== 'none' && (options.expect ?? 0) > nodes)
     throw usage(
       `--expect ${expect}: ${nodes} hosts would wait forever; pass \`--wait none\` if that is intended`,
@@ -221,8 +216,19 @@ async function up(invocation: Invocation): Promise<ExitCode> {
   return goal === 'none' ? 0 : waitAndReport(invocation, lab, goal as LabGoal)
 }
 
+/** The program that `--k3s` names. Throws ERR_USAGE. */
+export async function k3sOf(invocation: Invocation): Promise<string | undefined> {
+  const named = invocation.flags.text('k3s')
+  if (named === undefined) return undefined
+  const k3s = named && (await k3sFile(named, 'program', invocation))
+  // The hosts reach no registry. For a path instead of a version, this does nothing.
+  await k3sFile(named, 'airgap', invocation)
+  if (!(isExecutable(k3s) && statSync(k3s).isFile())) throw usage(`--k3s: ${k3s} is not an executable file`)
+  return k3s
+}
+
 /** Waits with live progress; then prints the next steps, or why the goal was not reached. */
-async function waitAndReport(invocation: Invocation, lab: Lab, goal: LabGoal): Promise<ExitCode> {
+export async function waitAndReport(invocation: Invocation, lab: Lab, goal: LabGoal): Promise<ExitCode> {
   const { terminal, flags, signal } = invocation
   const timeoutMs = durationMs('timeout', flags.text('timeout') ?? '180')
   const { hostPresentation, ProgressView } = await import('../../lab/progress.ts')
@@ -238,7 +244,7 @@ async function waitAndReport(invocation: Invocation, lab: Lab, goal: LabGoal): P
     goal,
     timeoutMs,
     group: 'lab',
-    hints: () => labHints(lab.state, result.hosts),
+    hints: () => (lab.state.bootsOs ? rehearsalHints(lab.name) : labHints(lab.state, result.hosts)),
     logTail: (name) => lab.log(name, 5),
   })
 }

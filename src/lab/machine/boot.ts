@@ -5,7 +5,7 @@ import { countedDown } from '../../os/model/entry-name.ts'
 import { espPaths, systemPaths } from '../../os/model/layout.ts'
 import type { EntryFacts } from '../../os/model/slots.ts'
 import { nextEntry } from '../../os/model/slots.ts'
-import { readUki } from '../../os/model/uki.ts'
+import { readUki, type UkiFacts } from '../../os/model/uki.ts'
 import { diskPath, findSlot } from './disk.ts'
 import type { LabFault } from './lab-image.ts'
 import { labImageIn } from './lab-image.ts'
@@ -22,15 +22,8 @@ export interface StartedImage {
  * slot, and writes what started. Without a slot that is whole, the kernel panics.
  */
 export function startNextImage(root: string): StartedImage {
-  const directory = join(root, systemPaths.esp, espPaths.entries)
-  const entries = readdirSync(directory).map((name): EntryFacts => {
-    const bytes = readFileSync(join(directory, name))
-    return { name, bytes: bytes.length, uki: readUki(bytes) }
-  })
-  const entry = nextEntry(entries)
-  if (entry?.uki === undefined) return { version: '', fault: 'hang' }
-  const counted = countedDown(entry.name)
-  if (counted !== undefined) renameSync(join(directory, entry.name), join(directory, counted))
+  const entry = takeNextEntry(root)
+  if (entry === undefined) return { version: '', fault: 'hang' }
   const { imageId, version } = entry.uki
   const slot = findSlot(root, entry.uki)
   if (slot === undefined) return { version, fault: 'panic' }
@@ -43,6 +36,20 @@ export function startNextImage(root: string): StartedImage {
   const boot = { mode: 'installed', imageId, disk: join(root, diskPath), partition: slot.partition }
   write(systemPaths.boot, `${JSON.stringify(boot)}\n`)
   return { version, fault: faults[placeOf(root, imageId)] ?? faults[0] ?? '' }
+}
+
+/** Chooses the boot entry as systemd-boot does, and counts its tries down. */
+export function takeNextEntry(root: string): { readonly uki: UkiFacts; readonly path: string } | undefined {
+  const directory = join(root, systemPaths.esp, espPaths.entries)
+  const entries = readdirSync(directory).map((name): EntryFacts => {
+    const bytes = readFileSync(join(directory, name))
+    return { name, bytes: bytes.length, uki: readUki(bytes) }
+  })
+  const entry = nextEntry(entries)
+  if (entry?.uki === undefined) return undefined
+  const path = join(directory, countedDown(entry.name) ?? entry.name)
+  renameSync(join(directory, entry.name), path)
+  return { uki: entry.uki, path }
 }
 
 /** Which host of its lab this is to start an image, counted from 1. */

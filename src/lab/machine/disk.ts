@@ -5,6 +5,7 @@ import { entryName } from '../../os/model/entry-name.ts'
 import type { DiskGeometry, GptPartition } from '../../os/model/gpt.ts'
 import { decodeGpt, encodeGpt, primaryTable } from '../../os/model/gpt.ts'
 import { configPaths, espPaths, partitionNames, partitionTypes, systemPaths } from '../../os/model/layout.ts'
+import type { PlannedPartition } from '../../os/model/partitions.ts'
 import { encodeRecords, noRecords } from '../../os/model/records.ts'
 import type { UkiFacts } from '../../os/model/uki.ts'
 import { openFile } from '../../system/disposable.ts'
@@ -89,18 +90,39 @@ export function findSlot(
   root: string,
   image: Pick<UkiFacts, 'imageId' | 'blocks' | 'salt'>,
 ): { readonly partition: string; readonly content: Uint8Array } | undefined {
-  using file = openFile(join(root, diskPath), 'r')
-  const read = (offset: number, bytes: number): Buffer => {
-    const buffer = Buffer.alloc(bytes)
-    readSync(file.fd, buffer, 0, bytes, offset)
-    return buffer
-  }
+  return slotsOf(root)
+    .map(({ name, offset, bytes }) => ({
+      partition: name,
+      content: readDisk(root, offset, Math.min(mebibyte, bytes)),
+    }))
+    .find(({ content }) => verifiesFully(content, image))
+}
+
+/** The partitions of a host's disk; none if it has no table. */
+export function partitionsOf(root: string): readonly PlannedPartition[] {
   const { header, entries } = primaryTable({ sizeBytes: 0, sectorBytes })
-  const table = decodeGpt(read(header.offset, header.bytes), read(entries.offset, entries.bytes), 1)
-  for (const { name, firstLba, lastLba } of table?.partitions ?? []) {
-    if (name !== partitionNames.slotA && name !== partitionNames.slotB) continue
-    const content = read(firstLba * sectorBytes, Math.min(mebibyte, (lastLba - firstLba + 1) * sectorBytes))
-    if (verifiesFully(content, image)) return { partition: name, content }
-  }
-  return undefined
+  const table = decodeGpt(
+    readDisk(root, header.offset, header.bytes),
+    readDisk(root, entries.offset, entries.bytes),
+    1,
+  )
+  return (table?.partitions ?? []).map(({ name, type, firstLba, lastLba }) => ({
+    name,
+    type,
+    offset: firstLba * sectorBytes,
+    bytes: (lastLba - firstLba + 1) * sectorBytes,
+  }))
+}
+
+export function slotsOf(root: string): readonly PlannedPartition[] {
+  return partitionsOf(root).filter(
+    ({ name }) => name === partitionNames.slotA || name === partitionNames.slotB,
+  )
+}
+
+export function readDisk(root: string, offset: number, bytes: number): Buffer {
+  using file = openFile(join(root, diskPath), 'r')
+  const buffer = Buffer.alloc(bytes)
+  readSync(file.fd, buffer, 0, bytes, offset)
+  return buffer
 }

@@ -130,9 +130,17 @@ export function verifiesFully(
 ): boolean {
   const tree = slot.subarray((blocks + 1) * blockBytes, (blocks + 2) * blockBytes)
   return (
-    hashBlock(salt, tree).toString('hex') === imageId &&
+    isTopOfTree(tree, { imageId, salt }) &&
     treeOf(slot.subarray(0, blocks * blockBytes), blocks, salt).equals(tree)
   )
+}
+
+/** Whether this is the block of an image's hash tree whose hash is the image's id. */
+export function isTopOfTree(
+  block: Uint8Array,
+  { imageId, salt }: Pick<ImageManifest, 'imageId' | 'salt'>,
+): boolean {
+  return hashBlock(salt, block).toString('hex') === imageId
 }
 
 /** The hashes of all blocks, in one block. */

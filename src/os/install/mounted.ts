@@ -13,10 +13,12 @@ import { exists } from '../../system/files.ts'
  */
 export async function readMount(root: string, path: MountPoint): Promise<MountState> {
   const mountinfo = await readFile(join(root, '/proc/self/mountinfo'), 'utf8').catch(() => undefined)
+  // A rehearsal keeps the ESP's files in a directory, because the kernel that it borrows may lack FAT.
+  const isDirectory = path === systemPaths.esp && (await exists(join(root, systemPaths.rehearsal)))
   const state: MountState =
     mountinfo === undefined && root !== ''
       ? { fault: '', readOnly: false }
-      : mountState(mountinfo ?? '', path)
+      : mountState(mountinfo ?? '', path, isDirectory)
   // A later mount by hand does not help: the data of k3s is bound from it, and only the initrd does that.
   const failed = path === systemPaths.persistent && (await exists(join(root, systemPaths.persistFailed)))
   return failed ? { ...state, fault: 'mounting it failed at boot' } : state

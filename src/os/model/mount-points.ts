@@ -24,7 +24,7 @@ export interface MountState {
 }
 
 /** Reads what the kernel says in `/proc/self/mountinfo` (proc(5)) about a place. */
-export function mountState(mountinfo: string, path: MountPoint): MountState {
+export function mountState(mountinfo: string, path: MountPoint, isAnyType = false): MountState {
   const { type } = mountPoints[path]
   // The last of several mounts in one place counts.
   const line = mountinfo.split('\n').findLast((each) => each.split(' ')[4] === path)
@@ -32,5 +32,8 @@ export function mountState(mountinfo: string, path: MountPoint): MountState {
   const [own = '', device = ''] = line.split(' - ')
   const [found = '', , options = ''] = device.split(' ')
   const readOnly = [own.split(' ')[5] ?? '', options].some((list) => list.split(',').includes('ro'))
-  return { fault: found === type ? '' : `the file system mounted there is ${found}, not ${type}`, readOnly }
+  return {
+    fault: isAnyType || found === type ? '' : `the file system mounted there is ${found}, not ${type}`,
+    readOnly,
+  }
 }

@@ -34,9 +34,7 @@ export function readUki(file: Uint8Array): UkiFacts | undefined {
   const sortKey = values.get('IMAGE_ID') ?? values.get('ID')
   const version = values.get('IMAGE_VERSION') ?? values.get('VERSION_ID')
   if (sortKey === undefined || version === undefined) return undefined
-  const words = (textOf(file, '.cmdline') ?? '').trim().split(/\s+/)
-  const value = (key: string): string =>
-    words.findLast((word) => word.startsWith(`${key}=`))?.slice(key.length + 1) ?? ''
+  const value = (key: string): string => kernelParameterOf(file, key)
   return {
     sortKey,
     version,
@@ -57,6 +55,12 @@ export function k3sVersionOf(file: Uint8Array): string {
   const release = textOf(file, '.osrel') ?? ''
   const hasK3s = release.split('\n').includes(k3sMark)
   return parseRelease(release).get(k3sVersionName) ?? (hasK3s ? 'unknown' : '')
+}
+
+/** A value on the kernel command line of a UKI; empty if there is none. */
+export function kernelParameterOf(file: Uint8Array, key: string): string {
+  const words = (textOf(file, '.cmdline') ?? '').trim().split(/\s+/)
+  return words.findLast((word) => word.startsWith(`${key}=`))?.slice(key.length + 1) ?? ''
 }
 
 function textOf(file: Uint8Array, section: string): string | undefined {
