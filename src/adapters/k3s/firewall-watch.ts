@@ -11,7 +11,7 @@ const pollSeconds = 10
 /** `$0` is the file with the rules. Without the trap, its last `sleep` would outlive it. */
 const script = (chain: string): string =>
   [
-    `trap 'kill $!; exit' TERM`,
+    `trap 'kill $!; exit 0' TERM`,
     `while sleep ${pollSeconds} & wait $!`,
     `do nft list chain ${chain} >/dev/null 2>&1 || nft -f "$0"`,
     'done',
