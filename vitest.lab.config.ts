@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { realK3sScenarios } from './test/features.ts'
 import { timeFactor } from './test/support/time-factor.ts'
 
 // The tests start Node thousands of times. With the cache, each start takes half the time.
@@ -12,29 +13,17 @@ process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'
 const fileOf = (name: string): string => `test/lab/${name}.lab.ts`
 
 /** What needs the processors for itself: many agents, or real pods. */
-const alone = ['discovery', 'spare-links', 'application', 'app-faults', 'pods', 'broken-pods', 'volumes'].map(
-  fileOf,
-)
-
-/** With a real k3s only these run, one after another: each fills the machine. */
-const scenarios = [
-  'main-job',
+const alone = [
+  'discovery',
+  'spare-links',
   'application',
   'app-faults',
+  'pods',
   'broken-pods',
-  'life',
-  'next-steps',
-  'departures',
-  'losses',
-  'dual-stack',
-  'api-address',
-  'outsiders',
-  'disasters',
-  'two-machines',
-  'two-places',
   'volumes',
-  'witness',
+  'whole',
 ].map(fileOf)
+
 const isReal = process.env['MUSTER_TEST_K3S'] !== undefined
 
 /** What takes longest begins first, so that nothing long is left over at the end. */
@@ -72,7 +61,7 @@ export default defineConfig({
     globalSetup: 'test/lab/support/bundle.ts',
     passWithNoTests: false,
     projects: isReal
-      ? [{ extends: true, test: { name: 'k3s', include: scenarios, maxWorkers: 1 } }]
+      ? [{ extends: true, test: { name: 'k3s', include: [...realK3sScenarios], maxWorkers: 1 } }]
       : [
           {
             extends: true,

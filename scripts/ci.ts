@@ -1,27 +1,44 @@
-// `.ci/run [PART…]` and `npm run test:long -- [--k3s PATH] [PART…]`. Every part runs even if an earlier one failed. A test that
-// is skipped, or that the deadline ends, counts as failed. The last line counts all tests.
+// `.ci/run [PART…]` and `npm run test:long -- [--k3s PATH] [--list] [--rerun] [PART…]`. A part may be a pattern, such as
+// 'lab-*'. Every part runs even if an earlier one failed. A test that is skipped, or that the deadline ends, counts as
+// failed. The last line counts all tests.
 import { spawn, spawnSync } from 'node:child_process'
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, matchesGlob } from 'node:path'
 import { parseArgs } from 'node:util'
-import { ciSearches, ciStages, longParts, type Part, realK3sPart, type Stage } from './ci/parts.ts'
+import { ciSearches, ciStages, longParts, type Part, realK3sParts, type Stage } from './ci/parts.ts'
 import { failuresIn, readReport } from './ci/report.ts'
+import { Results } from './ci/results.ts'
 
 const { values, positionals: wanted } = parseArgs({
-  options: { long: { type: 'boolean', default: false }, k3s: { type: 'string' } },
+  options: {
+    long: { type: 'boolean', default: false },
+    list: { type: 'boolean', default: false },
+    rerun: { type: 'boolean', default: false },
+    k3s: { type: 'string' },
+  },
   allowPositionals: true,
 })
 const stages: readonly Stage[] = [
   ...(values.long ? [[longParts]] : ciStages),
-  [values.k3s === undefined ? [] : [realK3sPart(values.k3s)]],
+  [values.k3s === undefined ? [] : realK3sParts(values.k3s)],
 ]
 const searches = values.long ? [] : ciSearches
-const names = [...stages.flat(2), ...searches].map(({ name }) => name)
-const unknown = wanted.filter((name) => !names.includes(name))
+const all = [...stages.flat(2), ...searches]
+const unknown = wanted.filter((pattern) => !all.some(({ name }) => matchesGlob(name, pattern)))
 if (unknown.length > 0) {
-  console.error(`no such part: ${unknown.join(', ')}; there are: ${names.join(', ')}`)
+  console.error(`no such part: ${unknown.join(', ')}; there are: ${all.map(({ name }) => name).join(', ')}`)
   process.exit(2)
+}
+const chosen = all.filter(
+  ({ name }) => wanted.length === 0 || wanted.some((pattern) => matchesGlob(name, pattern)),
+)
+const results = values.long ? new Results('.') : undefined
+const due = chosen.filter((part) => values.rerun || results?.hasPassed(part) !== true)
+if (values.list || due.length === 0) {
+  for (const part of chosen) console.log(results?.describe(part) ?? part.name)
+  reportProgress()
+  process.exit(0)
 }
 
 /** Whatever still runs this many seconds after the start is ended and fails, so that a hang still gives a report. */
@@ -51,10 +68,16 @@ if (failed.length > 0) console.log(`\nFailed:\n${failed.join('\n')}`)
 console.log(`\n${verdicts.join('\n')}\n${(performance.now() / 60_000).toFixed(1)} minutes in all`)
 // For those who see only the end of the output.
 if (failed[0] !== undefined) console.log(`\nThe first failure:\n${failed[0].slice(0, 1_000)}`)
-if (values.long && values.k3s === undefined)
-  console.log('Not run: the labs with a real k3s. Pass --k3s PATH.')
+reportProgress()
 console.log(`\n${passed} passed, ${failed.length} failed`)
 process.exitCode = failed.length === 0 && passed > 0 && !interrupted.signal.aborted ? 0 : 1
+
+function reportProgress(): void {
+  if (results === undefined) return
+  const count = all.filter((part) => results.hasPassed(part)).length
+  console.log(`${count} of ${all.length} parts have passed on this code.`)
+  if (values.k3s === undefined) console.log('Not counted: the labs with a real k3s. Pass --k3s PATH.')
+}
 
 async function runStages(): Promise<void> {
   for (const lanes of stages) await Promise.all(lanes.map(runLane))
@@ -63,12 +86,13 @@ async function runStages(): Promise<void> {
 async function runLane(parts: readonly Part[]): Promise<void> {
   for (const part of parts) {
     if (interrupted.signal.aborted) return
-    if (wanted.length === 0 || wanted.includes(part.name)) await runPart(part)
+    if (due.includes(part)) await runPart(part)
   }
 }
 
 /** Prints a part's output, its failures and its time as soon as it has ended. */
-async function runPart({ name, argv, files }: Part): Promise<void> {
+async function runPart(part: Part): Promise<void> {
+  const { name, argv, files } = part
   const log = join(logs, `${name}.log`)
   const json = join(directory, `${name}.json`)
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${json}`]
@@ -88,6 +112,7 @@ async function runPart({ name, argv, files }: Part): Promise<void> {
   passed += report?.numPassedTests ?? (isComplete ? 1 : 0)
   failed.push(...lines)
   verdicts.push(verdict)
+  if (!interrupted.signal.aborted) results?.save(part, lines.length === 0, Number(seconds))
   console.log([output, `== ${verdict}`, ...lines, ''].join('\n'))
 }
 

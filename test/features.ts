@@ -10,6 +10,13 @@ const lab = (name: string, title: string): Step => [`test/lab/${name}.lab.ts`, t
 export const features: Readonly<Record<string, Step>> = {
   'three commands to kubectl': lab('three-commands', 'from the ISO to kubectl'),
   'upgrades from a base image': lab('three-commands', 'a newer base upgrades the site'),
+  'rehearsals, and an application on the real OS': lab('whole', 'the ISO comes up serving'),
+  'volumes on the real OS': lab('whole', 'a backup and its restore'),
+  'graceful shutdown': lab('whole', 'an orderly reboot'),
+  packages: lab('installation', 'as a Debian package'),
+  secrets: lab('secrets', 'no secret is in the bundle'),
+  outsiders: lab('outsiders', 'a banned server reaches nothing'),
+  'the previous release': lab('previous-release', 'is upgraded, restores its backup'),
   bootstrap: lab('main-job', 'five hosts become one cluster'),
   'power loss': lab('main-job', 'a power loss of all hosts changes no decision'),
   'k3s flags': lab('main-job', 'k3s takes new flags'),
@@ -56,3 +63,24 @@ export const features: Readonly<Record<string, Step>> = {
   'disk encryption': ['test/os/secure/install.system.ts', 'is decrypted by cryptsetup'],
   'Secure Boot': ['test/os/secure/upgrade.system.ts', 'replaces the keys'],
 }
+
+/** With a real k3s only these run, one after another: each fills the machine. */
+export const realK3sScenarios: readonly string[] = [
+  'main-job',
+  'application',
+  'app-faults',
+  'broken-pods',
+  'life',
+  'next-steps',
+  'departures',
+  'losses',
+  'dual-stack',
+  'api-address',
+  'outsiders',
+  'disasters',
+  'two-machines',
+  'two-places',
+  'volumes',
+  'whole',
+  'witness',
+].map((name) => `test/lab/${name}.lab.ts`)

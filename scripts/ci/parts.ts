@@ -1,6 +1,7 @@
 import { globSync, readFileSync } from 'node:fs'
+import { basename } from 'node:path'
 import { type Preset, presets } from '../../simulations/plan/fault-classes.ts'
-import { features } from '../../test/features.ts'
+import { features, realK3sScenarios } from '../../test/features.ts'
 
 /** One command of a run. */
 export interface Part {
@@ -13,11 +14,12 @@ export interface Part {
 /** Lanes run side by side, and the parts of a lane one after another. A stage begins when the previous one has ended. */
 export type Stage = readonly (readonly Part[])[]
 
-const filesOf = (tier: string): string[] => globSync(`{test,simulations}/**/*.${tier}.ts`)
+const filesOf = (tier: string): string[] => globSync(`{test,simulations}/**/*.${tier}.ts`).toSorted()
 const isInCi = (file: string): boolean => Object.values(features).some(([named]) => named === file)
 const isLeftOut = (file: string): boolean => !isInCi(file)
 const isSampled = (file: string): boolean => /\/sample\.ts'|cutEverywhere/.test(readFileSync(file, 'utf8'))
 const application = 'test/lab/application.lab.ts'
+const whole = 'test/lab/whole.lab.ts'
 const exhaustive = ['env', 'MUSTER_TEST_EXHAUSTIVE=1']
 
 function tests(name: string, script: string, files: readonly string[], before: readonly string[] = []): Part {
@@ -39,6 +41,7 @@ function whenIdle(part: Part): Part {
 /** What `.ci/run` runs. An emulated machine needs a core to keep up with its own timers, so no lab runs beside it. */
 export const ciStages: readonly Stage[] = [
   [[{ name: 'tools', argv: ['node', 'scripts/install-test-tools.ts'] }]],
+  [[{ name: 'whole', argv: ['npm', 'run', 'test:whole', '--'], files: [whole] }]],
   [[tests('application', 'test:lab', [application])]],
   [
     [
@@ -56,7 +59,7 @@ export const ciStages: readonly Stage[] = [
       tests(
         'lab',
         'test:lab',
-        filesOf('lab').filter((file) => isInCi(file) && file !== application),
+        filesOf('lab').filter((file) => isInCi(file) && ![application, whole].includes(file)),
       ),
     ],
   ],
@@ -89,13 +92,26 @@ export const longParts: readonly Part[] = [
     ...seeds(faults, faults === 'hostile' ? 2_000 : 300),
     name: `long-sim-${faults}`,
   })),
-  tests('long-lab', 'test:lab', filesOf('lab').filter(isLeftOut)),
-  tests('long-application', 'test:lab', [application], exhaustive),
-  tests('life-with-pods', 'test:lab', ['test/lab/life.lab.ts'], ['env', 'MUSTER_TEST_PODS=1']),
-  tests('long-vm', 'test:vm', filesOf('vm'), exhaustive),
+  ...filesOf('lab')
+    .filter(isLeftOut)
+    .map((file) => partOf(file)),
+  ...filesOf('lab')
+    .filter((file) => isInCi(file) && isSampled(file))
+    .map((file) => partOf(file, exhaustive)),
+  tests('lab-life-with-pods', 'test:lab', ['test/lab/life.lab.ts'], ['env', 'MUSTER_TEST_PODS=1']),
+  ...filesOf('vm').map((file) => partOf(file, exhaustive)),
 ]
 
 /** The lab scenarios with a real k3s. */
-export function realK3sPart(path: string): Part {
-  return { name: 'k3s', argv: ['npm', 'run', 'test:lab', '--', '--k3s', path], files: [] }
+export function realK3sParts(path: string): readonly Part[] {
+  return realK3sScenarios.map((file) => {
+    const { name, argv } = partOf(file)
+    return { name: name.replace('lab', 'k3s'), argv: [...argv, '--k3s', path], files: [file] }
+  })
+}
+
+/** One file, named as in `lab-nat` or `vm-power`. */
+function partOf(file: string, before: readonly string[] = []): Part {
+  const [name, tier] = basename(file).split('.')
+  return tests(`${tier}-${name}`, `test:${tier}`, [file], before)
 }

@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { CleanRoot, provideCleanRoot } from '../support/clean-root.ts'
 import { imageToolsLacking } from '../support/image-tools.ts'
+import { isExhaustive } from '../support/sample.ts'
 import { skipNote } from '../support/skip-note.ts'
 import { version } from '../../src/version.ts'
 
@@ -51,7 +52,7 @@ beforeAll(async () => {
     execFileSync(words[0] ?? '', words.slice(1), { cwd: repository, stdio: ['ignore', 'ignore', 'inherit'] })
   }
   const made = provideCleanRoot()
-  build('npm', 'pack', '--pack-destination', output)
+  if (isExhaustive) build('npm', 'pack', '--pack-destination', output)
   build(
     process.execPath,
     'scripts/package.ts',
@@ -62,7 +63,7 @@ beforeAll(async () => {
     '--only=debian',
     '--only=executable',
   )
-  build('git', 'clone', '--quiet', '--bare', repository, join(output, 'muster.git'))
+  if (isExhaustive) build('git', 'clone', '--quiet', '--bare', repository, join(output, 'muster.git'))
   base = await made
 })
 afterAll(() => {
@@ -82,30 +83,35 @@ async function withRoot(hasNode: boolean, test: (root: CleanRoot) => Promise<voi
   }
 }
 
-it.skipIf(lacking !== '')(`runs as a global package of npm under Node 20${skipNote(lacking)}`, () =>
-  withRoot(true, async (root) => {
-    await root.run('npm install --global /shared/muster-*.tgz', { registry: true })
-    const said = await root.run(`${firstSteps}\n${runLab}`)
-    expect(said).toContain(`\nmuster ${version}\n`)
-    expect(said).toContain('1 file is valid')
-    expect(said).toMatch(/\nactive after /)
-    expect(said).toMatch(/\nPhase: +k3s, ready/)
-  }),
-)
-
-it.skipIf(lacking !== '')(
-  `runs from the address of the repository, and as a library${skipNote(lacking)}`,
-  () =>
+// These two download every dependency and take minutes, so CI leaves them to the long tier.
+if (isExhaustive) {
+  it.skipIf(lacking !== '')(`runs as a global package of npm under Node 20${skipNote(lacking)}`, () =>
     withRoot(true, async (root) => {
-      await root.run('npm install git+file:///shared/muster.git', { registry: true })
-      const said = await root.run(`PATH=$PWD/node_modules/.bin:$PATH\n${firstSteps}\n${runAgent}`)
+      await root.run('npm install --global /shared/muster-*.tgz', { registry: true })
+      const said = await root.run(`${firstSteps}\n${runLab}`)
       expect(said).toContain(`\nmuster ${version}\n`)
-      expect(said).toMatch(/\nNode: +\S+ \(12D3\w+\)/)
-      const ran = await root.run(`cat > program.mjs <<'END'${program}END\nnode_modules/.bin/node program.mjs`)
-      expect(ran).toContain('Did you mean `token`?')
-      expect(ran).toContain(`\nlibrary ${version}\n`)
+      expect(said).toContain('1 file is valid')
+      expect(said).toMatch(/\nactive after /)
+      expect(said).toMatch(/\nPhase: +k3s, ready/)
     }),
-)
+  )
+
+  it.skipIf(lacking !== '')(
+    `runs from the address of the repository, and as a library${skipNote(lacking)}`,
+    () =>
+      withRoot(true, async (root) => {
+        await root.run('npm install git+file:///shared/muster.git', { registry: true })
+        const said = await root.run(`PATH=$PWD/node_modules/.bin:$PATH\n${firstSteps}\n${runAgent}`)
+        expect(said).toContain(`\nmuster ${version}\n`)
+        expect(said).toMatch(/\nNode: +\S+ \(12D3\w+\)/)
+        const ran = await root.run(
+          `cat > program.mjs <<'END'${program}END\nnode_modules/.bin/node program.mjs`,
+        )
+        expect(ran).toContain('Did you mean `token`?')
+        expect(ran).toContain(`\nlibrary ${version}\n`)
+      }),
+  )
+}
 
 it.skipIf(lacking !== '')(`runs as one executable without Node${skipNote(lacking)}`, () =>
   withRoot(false, async (root) => {
@@ -130,7 +136,7 @@ systemctl start muster
 muster status
 (umask 077; muster relay key --config site.yaml > /etc/muster/relay.keys)
 systemctl enable --now muster-relay
-! muster connect --config site.yaml --key muster-operator.key --relay 192.0.2.1 --timeout 20s
+until journalctl --unit muster-relay | grep 'relaying for'; do systemctl is-active muster-relay; sleep 1; done
 echo TZ=UTC >> /etc/default/muster
 dpkg --install /shared/muster_*.deb
 ${state}
@@ -148,7 +154,7 @@ apt-get purge --yes muster`)
     expect([before !== undefined, after, more]).toEqual([true, before, []])
     expect(said).toContain('\nTZ=UTC\n')
     // The relay's unit runs, and serves this site.
-    expect(said).toContain('relay 192.0.2.1: no node is connected to it')
+    expect(said).toContain('relaying for 1 ')
     const left = await root.run('find / -xdev -name "*muster*" -not -path "/home/*"')
     expect(left.split('\n').filter((line) => line.startsWith('/'))).toEqual([])
   }),

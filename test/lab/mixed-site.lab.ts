@@ -48,7 +48,7 @@ it.skipIf(isSkipped)(`each architecture gets its own image${skipNote}`, async ()
       lab,
       'the site is mixed',
       120,
-      ({ level, items }) => level === 3 && items.some(({ arch }) => arch !== '' && arch !== process.arch),
+      ({ level, items }) => level >= 3 && items.some(({ arch }) => arch !== '' && arch !== process.arch),
     )
     const expectBooted = async (pair: readonly [string, string]): Promise<void> => {
       const wanted = pair.map((image) => readLabImage(image).manifest)

@@ -144,6 +144,8 @@ enter() {
   mkdir -p old
   pivot_root . old
   umount -l old
+  # As on a machine. Otherwise a service would not see the credentials that systemd mounts for it.
+  mount --make-rshared /
   exec chroot . "$@"
 }
 `

@@ -9,4 +9,4 @@ mount --bind /proc/sys/kernel/hostname /proc/sys/kernel/hostname
 mount -o remount,bind,rw /proc/sys/kernel/hostname
 # The kubelet insists on a kernel log, and gets an empty one.
 mknod /dev/kmsg c 1 3
-exec /usr/lib/systemd/systemd --show-status=no
+exec /usr/lib/systemd/systemd --show-status=no --log-color=no

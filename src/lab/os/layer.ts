@@ -69,7 +69,12 @@ export async function writeLayer(layer: string, k3s: LabK3s): Promise<void> {
   ])
 }
 
-async function addUpstream(layer: string, double: readonly string[], kubernetes: string): Promise<void> {
+/** Makes the double, with upstream Kubernetes, the k3s of a root. */
+export async function addUpstream(
+  layer: string,
+  double: readonly string[],
+  kubernetes: string,
+): Promise<void> {
   const containerd = dirname(pathOfTool('containerd', '') ?? '')
   const programs = [
     ...[

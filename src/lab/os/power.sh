@@ -30,7 +30,7 @@ boot() (
   [ $unified = 0 ] || { mkdir /sys/fs/cgroup/os && echo 0 >/sys/fs/cgroup/os/cgroup.procs; } || exit
   export SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=$unified SYSTEMD_NSPAWN_API_VFS_WRITABLE=network
   exec systemd-nspawn --quiet --directory=$stage/top --machine=muster --register=no --keep-unit --settings=no \
-    --console=read-only --link-journal=no --resolv-conf=off --timezone=off --network-namespace-path=/proc/self/ns/net \
+    --setenv=SYSTEMD_COLORS=0 --console=read-only --link-journal=no --resolv-conf=off --timezone=off --network-namespace-path=/proc/self/ns/net \
     --capability=CAP_NET_ADMIN,CAP_IPC_LOCK --system-call-filter='@keyring bpf' \
     --bind=/dev/net/tun --bind="$root/disk:/dev/lab-disk" --bind-ro=$stage/image:/run/muster/root \
     /bin/sh /usr/lib/muster-lab/init "$(cat $stage/boot.json)"

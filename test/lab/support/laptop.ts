@@ -25,6 +25,24 @@ const repository = fileURLToPath(new URL('../../..', import.meta.url))
 const user = 65_534
 const isRoot = process.getuid?.() === 0
 
+/** Writes muster-VERSION.tgz, without the library. */
+export function packTarball(directory: string): void {
+  // In a copy, since packing replaces dist/, which other tests read.
+  const copy = join(directory, 'checkout')
+  mkdirSync(copy)
+  const names = readdirSync(repository).filter((name) =>
+    /^(src|scripts|simulations|docs|LICENSE)$|\.(json|md)$/.test(name),
+  )
+  execFileSync('cp', ['-R', ...names, copy], { cwd: repository })
+  symlinkSync(join(repository, 'node_modules'), join(copy, 'node_modules'))
+  execFileSync(process.execPath, ['scripts/build.ts', '--without-library'], { cwd: copy, stdio: 'pipe' })
+  execFileSync('npm', ['pack', '--offline', '--ignore-scripts', '--pack-destination', directory], {
+    cwd: copy,
+    stdio: 'pipe',
+  })
+  rmSync(copy, { recursive: true })
+}
+
 /** An ordinary user's computer: a home directory, Node, and `muster`. */
 export class Laptop {
   readonly home: string = mkdtempSync(join(tmpdir(), 'muster-laptop-'))
@@ -42,20 +60,7 @@ export class Laptop {
 
   /** Unpacks the tarball and links its command, as npm does. The command needs no dependency, and so no registry. */
   installTarball(): void {
-    // In a copy, since packing replaces dist/, which other tests read.
-    const copy = join(this.home, 'checkout')
-    mkdirSync(copy)
-    const names = readdirSync(repository).filter((name) =>
-      /^(src|scripts|simulations|docs|LICENSE)$|\.(json|md)$/.test(name),
-    )
-    execFileSync('cp', ['-R', ...names, copy], { cwd: repository })
-    symlinkSync(join(repository, 'node_modules'), join(copy, 'node_modules'))
-    execFileSync(process.execPath, ['scripts/build.ts', '--without-library'], { cwd: copy, stdio: 'pipe' })
-    execFileSync('npm', ['pack', '--offline', '--ignore-scripts', '--pack-destination', this.home], {
-      cwd: copy,
-      stdio: 'pipe',
-    })
-    rmSync(copy, { recursive: true })
+    packTarball(this.home)
     execFileSync('sh', ['-c', 'tar -xzf muster-*.tgz'], { cwd: this.home })
     const { bin } = JSON.parse(readFileSync(join(this.home, 'package/package.json'), 'utf8')) as {
       bin: { muster: string }

@@ -1,0 +1,167 @@
+// Proves that what a user boots runs an application: the installed tarball makes an ISO, and three hosts boot its real
+// root. After each step, the application has every row that it acknowledged, and no unit has failed. Needs root. Some
+// steps, on a site that stays for the next run:
+//
+//   MUSTER_TEST_KEEP=whole npm run test:whole -- -t 'ISO|power cut'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { clearLab } from '../../src/lab/down.ts'
+import { systemdOf } from '../../src/lab/os/host.ts'
+import { hostOf, labHome } from '../../src/lab/state.ts'
+import { reapAfterThisProcess } from '../support/reaper.ts'
+import { realK3s } from '../support/site.ts'
+import { timeFactor } from '../support/time-factor.ts'
+import {
+  answerTo,
+  checkRows,
+  committedRows,
+  moreRows,
+  resetCommitted,
+  storedRows,
+  whileWriting,
+  writeLedger,
+} from './whole/ledger.ts'
+import { Owner } from './whole/owner.ts'
+
+const kept = process.env['MUSTER_TEST_KEEP']
+const owner = new Owner(kept ?? 'whole')
+const hosts = ['h1', 'h2', 'h3']
+const patience = { timeout: 300_000 * timeFactor, interval: 1_000 }
+const k3sFlag = realK3s === undefined ? '--k3s none' : ''
+const dismissals: (() => void)[] = []
+let unfinished = ''
+
+beforeAll(async () => {
+  if (kept === undefined)
+    dismissals.push(...[labHome.directoryOf(owner.name), owner.home].map(reapAfterThisProcess))
+  else if (labHome.load(kept) !== undefined) return
+  await owner.install()
+  for (const version of ['1.0.0', '1.1.0']) await owner.buildBase(version)
+  await owner.run('muster init shop --machines 3 --ssh-key id.pub --erase ask --base 1.0.0/muster.base')
+  for (const version of ['1.0.0', '2.0.0']) {
+    writeLedger(join(owner.home, 'shop/ledger'), version)
+    await owner.run('cd shop; muster app build ledger')
+  }
+  await owner.run(`cd shop
+    muster iso --app out/ledger-1.0.0.app ${k3sFlag}
+    find . -type f -exec sha256sum {} + >../before
+    muster lab rehearse --name ${owner.name} --wait none`)
+})
+
+afterAll(async () => {
+  if (kept !== undefined) return
+  await clearLab(owner.name)
+  owner.remove()
+  for (const dismiss of dismissals) dismiss()
+})
+
+step('the ISO comes up serving its application', async () => {
+  await muster(`kubeconfig --wait --timeout ${400 * timeFactor}s`)
+  await whileWriting(owner.lab, () => answerTo(owner.lab, '/', /^1\.0\.0$/))
+  await expect.poll(() => muster('app status'), patience).toMatch(/ledger .* running/)
+  expect(await versions()).toEqual(['1.0.0', '1.0.0', '1.0.0'])
+})
+
+step('a new release', async () => {
+  await whileWriting(owner.lab, () => muster('app apply out/ledger-2.0.0.app'))
+  await answerTo(owner.lab, '/', /^2\.0\.0$/)
+})
+
+step('a backup and its restore', async () => {
+  const { lab } = owner
+  const before = committedRows(lab)
+  await whileWriting(lab, () => muster('volume backup ledger/rows'))
+  await checkRows(lab)
+  await muster('volume restore ledger/rows --yes')
+  expect([...(await storedRows(lab))]).not.toContain(committedRows(lab).at(-1))
+  resetCommitted(lab, before)
+})
+
+step('a move of the volume', async () => {
+  const from = await ledgerHost()
+  const to = hosts.find((host) => host !== from)!
+  await whileWriting(owner.lab, async () =>
+    muster(`volume move ledger/rows --yes --to ${await nodeNameOf(to)}`),
+  )
+  expect(await ledgerHost()).toBe(to)
+})
+
+step('an OS rollout', async () => {
+  await muster(`iso --base ${owner.home}/1.1.0/muster.base ${k3sFlag}`)
+  await whileWriting(owner.lab, () => muster('rollout start'))
+  expect(await versions()).toEqual(['1.1.0', '1.1.0', '1.1.0'])
+})
+
+step('an orderly reboot, which lets the pod end and keeps only what persists', async () => {
+  const { lab } = owner
+  const host = await ledgerHost()
+  const stops = async (): Promise<number> => Number(await answerTo(lab, '/cgi-bin/stops', /^\d+\n$/))
+  const system = (): number | undefined => systemdOf(hostOf(lab.state, host))?.pid
+  const [stopsBefore, systemBefore] = [await stops(), system()]
+  await whileWriting(lab, async () => {
+    await owner.on(host, 'touch /var/lib/mark /var/lib/rancher/mark; systemctl reboot')
+    await expect.poll(() => system() ?? systemBefore, patience).not.toBe(systemBefore)
+  })
+  expect(await stops()).toBeGreaterThan(stopsBefore)
+  expect(await owner.on(host, 'find /var/lib -maxdepth 2 -name mark')).toBe('/var/lib/rancher/mark')
+})
+
+step('a power cut of the whole site, just after the pod has started', async () => {
+  const { lab } = owner
+  await whileWriting(lab, async () => {
+    // What the node has recorded about a new pod is not on its disk yet.
+    await owner.on('h1', 'kubectl -n ledger delete pods --all')
+    await moreRows(lab)
+    await owner.run(`muster lab kill --power --name ${owner.name} ${hosts.join(' ')}`)
+    await owner.run(`muster lab start --name ${owner.name} ${hosts.join(' ')}`)
+  })
+})
+
+it('leaves the real site folder as it was', async () => {
+  const after = await owner.run('cd shop; find . -type f -exec sha256sum {} +')
+  expect(after).toBe(readFileSync(join(owner.home, 'before'), 'utf8'))
+})
+
+/** After a step that fails, the others are skipped. */
+function step(title: string, play: () => Promise<void>): void {
+  it(`keeps every row: ${title}`, async (context) => {
+    context.skip(unfinished !== '', `"${unfinished}" failed before`)
+    unfinished = title
+    const startedAt = performance.now()
+    const { lab } = owner
+    await play()
+    expect((await lab.await('ready', { timeoutMs: patience.timeout })).lacking).toEqual([])
+    await checkRows(lab)
+    expect(hosts.flatMap(failuresOn)).toEqual([])
+    const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0).padStart(5)
+    process.stdout.write(`${seconds} s  ${title}; ${committedRows(lab).length} rows\n`)
+    unfinished = ''
+  })
+}
+
+/** From the journal of all boots, since `systemctl --failed` forgets a shutdown and a unit that was started again. */
+function failuresOn(host: string): readonly string[] {
+  return (owner.lab.log(host).match(/\S+: Failed with result .*/g) ?? []).map((line) => `${host} ${line}`)
+}
+
+function muster(words: string): Promise<string> {
+  return owner.on('laptop', `muster ${words}`)
+}
+
+function versions(): Promise<readonly string[]> {
+  return Promise.all(hosts.map((host) => owner.on(host, '. /etc/os-release; echo "$IMAGE_VERSION"')))
+}
+
+function nodeNameOf(host: string): Promise<string> {
+  return owner.on(host, 'uname -n')
+}
+
+async function ledgerHost(): Promise<string> {
+  const pods = await owner.on(
+    'h1',
+    'kubectl -n ledger get pods --field-selector status.phase=Running -o wide',
+  )
+  const names = await Promise.all(hosts.map(nodeNameOf))
+  return hosts[names.findIndex((name) => pods.includes(` ${name} `))]!
+}
