@@ -133,16 +133,18 @@ function step(title: string, play: () => Promise<void>): void {
     await play()
     expect((await lab.await('ready', { timeoutMs: patience.timeout })).lacking).toEqual([])
     await checkRows(lab)
-    expect(hosts.flatMap(failuresOn)).toEqual([])
+    for (const host of hosts) expect(await failuresOn(host), host).toEqual([])
     const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0).padStart(5)
     process.stdout.write(`${seconds} s  ${title}; ${committedRows(lab).length} rows\n`)
     unfinished = ''
   })
 }
 
-/** From the journal of all boots, since `systemctl --failed` forgets a shutdown and a unit that was started again. */
-function failuresOn(host: string): readonly string[] {
-  return (owner.lab.log(host).match(/\S+: Failed with result .*/g) ?? []).map((line) => `${host} ${line}`)
+/** The units that are failed now, and those of muster that have ever failed, also in a shutdown. */
+async function failuresOn(host: string): Promise<readonly string[]> {
+  const failed = await owner.on(host, 'systemctl --failed --no-legend')
+  const logged = owner.lab.log(host).match(/muster[a-z-]*\.service: Failed with result .*/g) ?? []
+  return [failed, ...logged].filter(Boolean)
 }
 
 function muster(words: string): Promise<string> {

@@ -13,6 +13,18 @@ const user = 65_534
 /** Its place on the switch, behind those of all machines. */
 const index = 100
 
+/** Arguments for a QEMU without a machine, which is the cable between a tap device and the machines' switch. */
+export async function cableTo({ state: { directory } }: VmLab, tap: string): Promise<string[]> {
+  const socket = join(directory, 'laptop.sock')
+  await openPort(directory, 'laptop', index, socket)
+  const ends = [
+    `tap,id=laptop,ifname=${tap},script=no,downscript=no,vnet_hdr=off`,
+    `stream,id=switch,server=off,addr.type=unix,addr.path=${socket}`,
+    ...['laptop', 'switch'].map((end) => `hubport,hubid=0,id=to-${end},netdev=${end}`),
+  ].flatMap((end) => ['-netdev', end])
+  return ['-machine', 'none', '-nodefaults', '-display', 'none', ...ends]
+}
+
 /** An ordinary user's computer, which reaches nothing but the emulated machines. */
 export class LanLaptop {
   /** All that its commands have printed. */
@@ -30,10 +42,7 @@ export class LanLaptop {
     chownSync(home, user, user)
   }
 
-  /** A QEMU without a machine is the cable between a tap device and the switch. */
-  async plugInto({ state: { directory } }: VmLab): Promise<void> {
-    const socket = join(directory, 'laptop.sock')
-    await openPort(directory, 'laptop', index, socket)
+  async plugInto(lab: VmLab): Promise<void> {
     const setup = [
       'link del eth0',
       'tuntap add eth0 mode tap',
@@ -41,12 +50,7 @@ export class LanLaptop {
       'link set eth0 up',
     ]
     for (const line of setup) this.#host.ip(...line.split(' '))
-    const ends = [
-      'tap,id=laptop,ifname=eth0,script=no,downscript=no,vnet_hdr=off',
-      `stream,id=switch,server=off,addr.type=unix,addr.path=${socket}`,
-      ...['laptop', 'switch'].map((end) => `hubport,hubid=0,id=to-${end},netdev=${end}`),
-    ].flatMap((end) => ['-netdev', end])
-    this.#host.spawn('qemu-system-x86_64', ['-machine', 'none', '-nodefaults', '-display', 'none', ...ends])
+    this.#host.spawn('qemu-system-x86_64', await cableTo(lab, 'eth0'))
   }
 
   /** Runs a shell command that must succeed, and returns its standard output. */
