@@ -2,7 +2,7 @@
 import { it } from 'vitest'
 import { enterBatch } from '../../src/lab/namespaces.ts'
 import { clustersOf, until, withLab } from '../support/site.ts'
-import { configure } from './support/access.ts'
+import { configure } from './support/gater.ts'
 import { labConfig } from './support/config.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
