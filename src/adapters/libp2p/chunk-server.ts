@@ -36,15 +36,18 @@ export class ChunkServer {
     const writer = new PacedWriter(stream, this.#rateLimit, this.#limits.responseTimeoutMs)
     const abort = (error: unknown): void =>
       stream.abort(error instanceof Error ? error : new Error(String(error)))
-    let { waitMs } = this.#limits
+    const { waitMs } = this.#limits
+    let hasMissed = false
     const respond = async (
       reading: ReturnType<ReadChunk> | 'busy',
       previous?: Promise<void>,
     ): Promise<void> => {
+      const dueAt = performance.now() + waitMs
       await previous
-      const answer = reading === 'busy' ? reading : await this.#awaitChunk(peer, reading, waitMs)
-      // After a miss, the pipelined requests behind it will probably miss too. Wait just long enough for the disk.
-      waitMs = this.#limits.waitMs / (answer === 'absent' ? 10 : 1)
+      // The requests that were queued behind a miss will probably miss too, so their time in the queue counts.
+      const leftMs = hasMissed ? Math.max(dueAt - performance.now(), waitMs / 10) : waitMs
+      const answer = reading === 'busy' ? reading : await this.#awaitChunk(peer, reading, leftMs)
+      hasMissed = answer === 'absent'
       await writer.write(encodeAnswer(answer))
     }
     const responses: Promise<void>[] = []
