@@ -4,7 +4,7 @@ import { dataDiskRules } from '../model/data-disks.ts'
 import { systemPaths } from '../model/layout.ts'
 import { errorText } from '../../errors/index.ts'
 import { sha256 } from '../../system/sha256.ts'
-import { linkAirgapImages } from './airgap-links.ts'
+import { linkAirgapImages, prepareImportCache } from './airgap-links.ts'
 import { gatherConfig, placeGathered, placedSources } from './gather-config.ts'
 import { placeHostKeys } from './host-keys.ts'
 import type { Machine, MachineMode } from './machine.ts'
@@ -24,7 +24,7 @@ import { noteResult } from './stage-report.ts'
 export async function applyEarly(machine: Machine): Promise<StageResult> {
   const { root, say } = machine
   const begin = performance.now()
-  const { mode } = readFacts(root)
+  const { mode, imageId } = readFacts(root)
   const gathered = await gatherConfig(machine, mode)
   const notes = [...gathered.notes, ...gathered.leftOut]
   const problems: StageProblem[] = [
@@ -68,7 +68,11 @@ export async function applyEarly(machine: Machine): Promise<StageResult> {
         writeWhole(root, `${systemPaths.stageWanted}${name}`, '', { mode: 0o644 })
     })
   }
-  if (mode === 'installed') await attempt('container images', () => linkAirgapImages(root))
+  if (mode === 'installed')
+    await attempt('container images', () => {
+      linkAirgapImages(root)
+      prepareImportCache(root, imageId)
+    })
   await attempt('ssh', () => placeHostKeys(machine, mode))
   await attempt('iscsi', () => nameInitiator(root))
   const whole: StageResult = {
