@@ -8,6 +8,9 @@ import type { KeyFile } from './operator.ts'
 import type { Destination } from './ssh/destination.ts'
 import type { ClientEvent, RequestOptions, SigningReview, WarningCode } from './types.ts'
 
+/** For the list of backups, the agent waits up to 45 s for its slowest peer. */
+const slowPeersMs = 60_000
+
 /** What all calls of one client share. */
 export interface Connection {
   readonly socket: AgentSocket
@@ -53,7 +56,10 @@ export class Session implements Connection {
     const { signal } = this
     signal.throwIfAborted()
     try {
-      return await callRoute<CallRoute>(this.socket, route, request, { signal })
+      return await callRoute<CallRoute>(this.socket, route, request, {
+        signal,
+        ...(route === 'GET /v1/backups' && { timeoutMs: slowPeersMs }),
+      })
     } catch (error) {
       signal.throwIfAborted()
       throw error

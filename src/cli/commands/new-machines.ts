@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { apiVersion } from '../../api/resources.ts'
 import type { MachineWatch } from '../../client/connect/machines.ts'
 import { MusterError, usage } from '../../errors/index.ts'
@@ -8,9 +7,6 @@ import { type Command, type Invocation, outputFlag, rootFlag } from '../command.
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { openSiteSocket } from '../site-access.ts'
-
-/** How long machines get to answer the search. */
-const answerMs = 2_000
 
 /** Commands about machines that may not be nodes yet. */
 export const newMachineCommands: readonly Command[] = [
@@ -23,8 +19,7 @@ export const newMachineCommands: readonly Command[] = [
     run: async (invocation) => {
       const watch = await machineWatchOf(invocation)
       const { machineColumns } = await import('../machines/text.ts')
-      await Promise.all([watch.poll(), sleep(answerMs)])
-      const { items, tried } = await watch.poll()
+      const { items, tried } = await watch.search(invocation.signal)
       if (items.length === 0) throw new MusterError('ERR_SITE_NOT_FOUND', { path: 'the site', detail: tried })
       const resource = { apiVersion, kind: 'MachineList', items } as const
       await printResource(invocation.terminal, formatOf(invocation), resource, (view) =>

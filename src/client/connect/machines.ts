@@ -7,6 +7,7 @@ import { shortId } from '../../core/model/ids.ts'
 import type { ErasableDisk, InstallerStatus } from '../../core/model/installer.ts'
 import { erasableText } from '../../core/model/installer.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
+import { realTime, type Time } from '../../system/time.ts'
 import { printable } from '../review.ts'
 import { callThrough } from './remote-site.ts'
 import type { SiteLink, SiteSocket } from './site-socket.ts'
@@ -16,6 +17,9 @@ const outsidersMax = 32
 
 /** A slow machine misses polls while it writes its disk. */
 const busyMs = 30_000
+
+/** How long all machines get to answer a search, and the pause between two polls for the slow ones. */
+const answerMs = 2_000
 
 /** A reboot that takes longer gets a hint. */
 const rebootMs = 300_000
@@ -72,6 +76,23 @@ export class MachineWatch {
       else silent.push(afterSilence(item, performance.now() - at))
     }
     return { ...cluster, items: [...live, ...silent, ...this.#nodes] }
+  }
+
+  /** Polls until a machine has responded, and every one that the search has heard; or until even a busy one would have. */
+  async search(signal: AbortSignal, time: Time = realTime): Promise<MachineSurvey> {
+    await this.#socket.links()
+    const giveUpAt = time.now() + busyMs
+    await Promise.all([this.poll(), time.sleep(answerMs, signal)])
+    for (; ; await time.sleep(answerMs, signal)) {
+      signal.throwIfAborted()
+      const survey = await this.poll()
+      const heard = (await this.#socket.links()).flatMap(({ client }) => [
+        ...client.installers,
+        ...client.present,
+      ])
+      const listed = new Set(survey.items.map(({ id }) => id))
+      if ((listed.size > 0 && heard.every((id) => listed.has(id))) || time.now() >= giveUpAt) return survey
+    }
   }
 
   /** The live systems that respond. */

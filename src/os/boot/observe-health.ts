@@ -21,8 +21,8 @@ const writablePartitions: readonly MountPoint[] = [systemPaths.config, systemPat
 /** Directories on them that must be writable as well. */
 const writablePaths: readonly string[] = ['/var/lib/muster', '/var/lib/rancher']
 
-/** Longest wait for an answer of the agent. A slower one is not reliable. */
-const answerTimeoutMs = 5_000
+/** Longest wait for an answer of the agent. On a small machine, it shares the processor with a starting k3s. */
+const answerTimeoutMs = 60_000
 
 /** How many peers are tried if none is connected. One that answers is enough. */
 const probedPeersMax = 96

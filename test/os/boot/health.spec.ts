@@ -201,6 +201,20 @@ describe('a look at a machine', () => {
     }
   })
 
+  it('waits for an agent that is slow', { timeout: 120_000 }, async () => {
+    machine = new DirectoryMachine()
+    fake = new FakeAgent()
+    await fake.listen()
+    const body = JSON.stringify({
+      apiVersion: 'muster/v1',
+      items: [],
+      conditions: [],
+      waiting: [{ message: 'x' }],
+    })
+    fake.onRequest = (_, response) => Boolean(setTimeout(() => response.end(body), 5_500))
+    expect((await observeHealth(machine.root, fake.socket)).agent?.waiting).toBe('x')
+  })
+
   it('sees addresses and default routes of its own links, and not those of the overlay and of pods', () => {
     machine = new DirectoryMachine()
     const route4 = (...rows: readonly string[]): void =>

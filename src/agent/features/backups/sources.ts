@@ -6,17 +6,17 @@ import { shownBackups } from '../../../core/backups/shown.ts'
 import { historyOf } from '../../../core/model/epoch.ts'
 import type { Hash, NodeId } from '../../../core/model/ids.ts'
 import { sortedIds } from '../../../core/model/ids.ts'
-import type { MemberRecord } from '../../../core/model/member.ts'
+import { type MemberRecord, membersById } from '../../../core/model/member.ts'
 import type { NodeGlance } from '../../../core/node.ts'
 import type { ChunkExchange } from '../../../core/ports.ts'
 import { MusterError } from '../../../errors/index.ts'
-import { timeout } from '../../../system/time.ts'
 import { ChunkFetcher } from '../../chunk-fetcher.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { Holdings } from './holdings.ts'
 
-/** How long a peer may take to send its catalogue. */
-const catalogueMs = 6_000
+/** How long a peer may take to send its catalogue, and how long if it is still alive: then it is only slow. */
+const [catalogueMs, catalogueMsMax] = [6_000, 45_000]
+const livenessPollMs = 500
 
 export interface SourcesInit extends Uses<'time' | 'crypto' | 'connected'> {
   readonly holdings: Holdings
@@ -56,16 +56,29 @@ export class Sources {
     const { crypto, view } = this.#init
     const catalogue = shownBackups(peer).store?.catalogue ?? ''
     if (catalogue === '') return []
+    const ended = new AbortController()
+    void this.#bePatientWith(peer.nodeId, ended.signal).then(() => ended.abort())
     try {
       const fetcher = new ChunkFetcher({ ...this.#init, sources: () => [peer.nodeId] }, 'stored')
-      const bytes = await fetcher.download(catalogue, timeout(this.#init.time, catalogueMs))
+      const bytes = await fetcher.download(catalogue, ended.signal)
       return (bytes === undefined ? [] : decodeCatalogue(bytes)).flatMap(({ id, signed }) => {
         const manifest = verifiedManifest(signed, crypto)
         return manifest !== undefined && isPlausible(manifest, view().chain, crypto) ? [{ id, manifest }] : []
       })
     } catch {
       return []
+    } finally {
+      ended.abort()
     }
+  }
+
+  /** Resolves when this peer is no longer worth waiting for. */
+  async #bePatientWith(peer: NodeId, signal: AbortSignal): Promise<void> {
+    const { time, view } = this.#init
+    const isAlive = (): boolean => membersById(view().membership).get(peer)?.liveness === 'alive'
+    await time.sleep(catalogueMs, signal)
+    for (let ms = catalogueMs; ms < catalogueMsMax && !signal.aborted && isAlive(); ms += livenessPollMs)
+      await time.sleep(livenessPollMs, signal)
   }
 
   /** The bytes of a backup. Each chunk comes from whichever node has a good copy. Throws ERR_BACKUP_NOT_FOUND. */
