@@ -49,6 +49,8 @@ export interface AppItem {
 export interface AppList extends Resource<'AppList'> {
   /** `cache`: no server responds, and this is what the node heard last. */
   readonly source: 'cluster' | 'cache'
+  /** Set while `items` is empty, but a first release is being read or fetched. Omitted before 0.5.0. */
+  readonly isArriving?: boolean
   readonly items: readonly AppItem[]
 }
 

@@ -22,10 +22,12 @@ export interface Ledger {
 }
 
 export interface Health {
-  /** The workloads that are not ready. */
+  /** The workloads that are not ready, and the LoadBalancer Services that nobody can reach. */
   readonly unready: readonly string[]
   /** By pod. */
   readonly restarts: Readonly<Record<string, number>>
+  /** Why a Service is among the unready. */
+  readonly blocker?: string | undefined
 }
 
 /** An application's objects in Kubernetes. `parts` are names of Helm releases. */
@@ -42,7 +44,8 @@ export interface Workloads {
   protectClaims(
     namespaces: readonly string[],
   ): Promise<{ readonly claims: readonly string[]; readonly hasOwners: boolean }>
-  health(namespace: string, parts: readonly string[]): Promise<Health>
+  /** The `dropped` parts are about to be uninstalled, which frees their ports. */
+  health(namespace: string, parts: readonly string[], dropped?: readonly string[]): Promise<Health>
   /** Which pods fail and why, without their output. */
   diagnose(namespace: string, parts: readonly string[]): Promise<readonly string[]>
   /** Deletes the broken pods of another revision, for which a StatefulSet would wait forever. */

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { writeHostsFile } from '../adapters/hosts-file.ts'
 import { readAddons } from '../adapters/k3s/addons.ts'
+import { deleteShutdownPods } from '../adapters/k3s/shutdown-pods.ts'
 import { writeCoreDns } from '../adapters/k3s/coredns.ts'
 import { readK3sFiles } from '../adapters/k3s/disk.ts'
 import { ExternalIp, readLinks } from '../adapters/k3s/external-ip.ts'
@@ -37,6 +38,7 @@ export interface Kubernetes {
   readonly hasApps: () => Promise<boolean | undefined>
   readonly probe: ProbePod
   readonly addons: ReadAddons
+  readonly deleteShutdownPods: () => Promise<void>
   readonly externalIp: Pick<ExternalIp, 'publish'>
   /** Makes CoreDNS on this node follow the machine's name servers. */
   readonly syncUpstreamDns: (node: ReadyNode) => Promise<UpstreamFinding | undefined>
@@ -76,6 +78,7 @@ export function createKubernetes(root: string, { k3s }: AgentConfig): Kubernetes
       await dns.renewCoreDns(api, name)
       return finding
     },
+    deleteShutdownPods: () => deleteShutdownPods(api),
     addons: async () => {
       // A Deployment with the name of a disabled component is the user's own.
       const disabled = (await readFlags(root))('disable').flatMap((names) => names.split(','))

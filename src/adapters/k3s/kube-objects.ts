@@ -9,6 +9,7 @@ export interface KubeObject {
     readonly resourceVersion?: string
     readonly labels?: Readonly<Record<string, string>>
     readonly annotations?: Readonly<Record<string, string>>
+    readonly creationTimestamp?: string
     readonly deletionTimestamp?: string
     readonly ownerReferences?: readonly {
       readonly kind: string
@@ -23,6 +24,7 @@ export interface KubeObject {
   }
   readonly status?: {
     readonly phase?: string
+    readonly message?: string
     readonly podIP?: string
     readonly conditions?: readonly KubeCondition[]
     readonly addresses?: readonly { readonly type: string; readonly address: string }[]

@@ -56,7 +56,9 @@ function printApps(invocation: Invocation, list: AppList): Promise<void> {
   )
   const none =
     list.source === 'cluster'
-      ? 'No applications. See `muster app build --help`.\n'
+      ? list.isArriving === true
+        ? 'The first application is being fetched from the install media or a stick.\n'
+        : 'No applications. See `muster app build --help`.\n'
       : 'No applications yet. Those of the install media wait for a ready server: see `muster why`.\n'
   const text = (view: TableView): string =>
     list.items.length === 0

@@ -46,6 +46,8 @@ class Site {
   readonly backups: string[] = []
   /** Until then, Helm's upgrades and rollbacks fail. */
   webhookStartsAt = 0
+  /** Why nobody can reach the Service of a release that is being verified. */
+  unreachable: string | undefined
   backUp: ApplierInit['backUpVolumes'] = async () => [{ claim: 'shop/data', takenAt: 0 }]
   #now = 0
 
@@ -96,6 +98,11 @@ class Site {
       return power.signal.aborted ? undefined : this.cluster
     }
     const ports = appPortsOf(reach, new Map())
+    const health = ports.workloads.health.bind(ports.workloads)
+    ports.workloads.health = async (...terms) =>
+      this.unreachable !== undefined && this.record.step === 'verifying'
+        ? { unready: ['Service web'], restarts: {}, blocker: this.unreachable }
+        : health(...terms)
     const pause = async (ms: number): Promise<void> => void (this.#now += ms)
     const index = async (id: string): Promise<AppRelease> => this.releases.get(id)!
     const init = {
@@ -327,4 +334,12 @@ it('a server that is cut off stops Helm before another can start it', async () =
     await b!.hold(async () => void log.add('b starts'))
   }
   expect([...log]).toEqual(['cut', 'a stops', 'b starts'])
+})
+
+it('a release that nobody can reach is rolled back, with the reason', async () => {
+  const site = await running()
+  site.unreachable = 'Service web cannot get port 80'
+  await site.request('2').serve()
+  expect(site.record).toMatchObject({ step: 'failed', running: { version: '1' } })
+  expect(site.record.message).toContain('cannot get port 80. Rolled back to 1')
 })

@@ -289,3 +289,12 @@ it('refuses a release that is truncated, edited or not signed', async () => {
     await expect(openDelivery(path, {})).rejects.toThrow(bytes === 0 ? /not a signed release/ : /truncated/)
   }
 })
+
+it('a release is expected from its offer on, unless it is refused', async () => {
+  const { plug, signed, coordinator } = await newSite()
+  await plug(await signed('1', { key: newOperatorKey() }))
+  expect(coordinator.isExpecting).toBe(false)
+  const seen: unknown[] = []
+  await plug(await signed('1'), () => seen.push([coordinator.isExpecting, coordinator.records.length]))
+  expect(seen[0]).toEqual([true, 0])
+})

@@ -4,7 +4,8 @@ import type { Health, Workloads } from '../../../apps/ports.ts'
 import { keepAnnotation } from '../../../apps/post-render.ts'
 import { refused } from '../../../apps/release.ts'
 import type { AppSecrets } from '../../../apps/secrets.ts'
-import type { KubeObject } from '../kube-objects.ts'
+import { hasFinished, type KubeObject } from '../kube-objects.ts'
+import { hasEndedByShutdown } from '../shutdown-pods.ts'
 import type { AdminApi, ObjectName } from './admin-api.ts'
 import {
   faultOf,
@@ -16,6 +17,7 @@ import {
   restartsOf,
   type Workload,
 } from './health.ts'
+import { unreachableServices } from './load-balancers.ts'
 
 const imagesTaint = { key: 'muster/awaiting-images', effect: 'NoSchedule' }
 
@@ -37,6 +39,16 @@ interface HelmRevision extends KubeObject {
 
 function within(namespace: string | undefined, resource: string): string {
   return `/api/v1/namespaces/${namespace}/${resource}`
+}
+
+/** Tells whether one of these Helm releases has installed an object. */
+function installedBy(
+  namespace: string,
+  parts: readonly string[],
+): (object: Pick<KubeObject, 'metadata'>) => boolean {
+  return ({ metadata: { annotations = {} } }) =>
+    annotations['meta.helm.sh/release-namespace'] === namespace &&
+    parts.includes(annotations['meta.helm.sh/release-name'] ?? '')
 }
 
 export class KubeWorkloads implements Workloads {
@@ -114,18 +126,33 @@ export class KubeWorkloads implements Workloads {
     return { claims: claims.map(({ metadata }) => metadata.name), hasOwners }
   }
 
-  async health(namespace: string, parts: readonly string[]): Promise<Health> {
+  async health(
+    namespace: string,
+    parts: readonly string[],
+    dropped: readonly string[] = [],
+  ): Promise<Health> {
     const { workloads, own } = await this.#survey(namespace, parts)
+    const services = (await unreachableServices(this.#api, installedBy(namespace, parts))).filter(
+      ({ holder }) => !(holder && installedBy(namespace, dropped)(holder)),
+    )
     return {
-      unready: workloads
-        .filter((each) => !isAvailable(each))
-        .map(({ kind, metadata }) => `${kind} ${metadata.name}`),
+      unready: [
+        ...workloads
+          .filter((each) => !isAvailable(each))
+          .map(({ kind, metadata }) => `${kind} ${metadata.name}`),
+        ...services.map(({ name }) => `Service ${name}`),
+      ],
       restarts: Object.fromEntries(own.map((pod) => [pod.metadata.name, restartsOf(pod)])),
+      blocker: services[0]?.why,
     }
   }
 
   async diagnose(namespace: string, parts: readonly string[]): Promise<readonly string[]> {
-    const { pods, own } = await this.#survey(namespace, parts)
+    const survey = await this.#survey(namespace, parts)
+    const since = await this.#changedAt(namespace, parts).catch(() => '')
+    const isEvidence = (pod: Pod): boolean =>
+      !hasFinished(pod) || (!hasEndedByShutdown(pod) && (pod.metadata.creationTimestamp ?? '') >= since)
+    const [pods, own] = [survey.pods.filter(isEvidence), survey.own.filter(isEvidence)]
     // Hooks and tests carry no mark of their release.
     const hooks = pods.filter(({ metadata }) => (metadata.ownerReferences?.[0]?.kind ?? 'Job') === 'Job')
     const failing = [...own, ...hooks].filter(isFailing)
@@ -194,6 +221,20 @@ export class KubeWorkloads implements Workloads {
     await this.#api.send({ path, method: 'PATCH', body })
   }
 
+  /** When Helm began its last change of these releases, by the API's clock; empty if it has no record. */
+  async #changedAt(namespace: string, parts: readonly string[]): Promise<string> {
+    const times = parts.map(async (part) => {
+      const revisions = await this.#api.list<KubeObject>(within(namespace, 'secrets'), {
+        labelSelector: `owner=helm,name=${part},status!=superseded`,
+      })
+      return revisions
+        .map(({ metadata }) => metadata.creationTimestamp ?? '')
+        .toSorted()
+        .slice(-1)
+    })
+    return (await Promise.all(times)).flat().toSorted()[0] ?? ''
+  }
+
   async #describe(pod: Pod): Promise<string> {
     const { name, namespace, uid } = pod.metadata
     const warnings = (): Promise<readonly { message: string }[]> =>
@@ -211,13 +252,7 @@ export class KubeWorkloads implements Workloads {
       const all = await this.#api.list<Workload>(`/apis/apps/v1/${kind.toLowerCase()}s`, {
         labelSelector: 'app.kubernetes.io/managed-by=Helm',
       })
-      return all
-        .filter(
-          ({ metadata: { annotations = {} } }) =>
-            annotations['meta.helm.sh/release-namespace'] === namespace &&
-            parts.includes(annotations['meta.helm.sh/release-name'] ?? ''),
-        )
-        .map((each) => ({ ...each, kind }))
+      return all.filter(installedBy(namespace, parts)).map((each) => ({ ...each, kind }))
     }
     const workloads = (await Promise.all(['Deployment', 'StatefulSet', 'DaemonSet'].map(ofKind))).flat()
     const namespaces = new Set([namespace, ...workloads.map(({ metadata }) => metadata.namespace)])

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import type { AppDiff, AppItem, AppList, AppRequestBody } from '../../../api/app-resources.ts'
@@ -83,10 +84,12 @@ export async function openApps(context: Context, neighbours: Neighbours): Promis
     media,
     offsiteCopies(all),
   )
+  const isArriving = (): boolean => coordinator.isExpecting || existsSync(join(root, appPaths.media))
   const listOf = (items: readonly AppItem[], source: AppList['source'] = 'cluster'): AppList => ({
     apiVersion,
     kind: 'AppList',
     source,
+    ...(items.length === 0 && isArriving() && { isArriving: true }),
     items,
   })
   return {

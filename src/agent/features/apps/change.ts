@@ -162,7 +162,7 @@ export class Change {
       // After a power cut, pods that are not ready may just be starting.
       await (before && this.#record.tries === 1 ? this.#unsticking(name, upgrading) : upgrading)
     }
-    await this.#enter('verifying', { message: `Watching the pods for ${release.settleSeconds} s.` })
+    await this.#enter('verifying', { message: watching(release.settleSeconds) })
   }
 
   /** An earlier request may have left a StatefulSet with a broken pod. */
@@ -183,9 +183,12 @@ export class Change {
     const { workloads, time } = this.#init
     const names = parts.map(({ name }) => name)
     const startedAt = time.now()
+    const dropped = this.#record.installed.filter((name) => !names.includes(name))
     const seen = new Map<string, number>()
     for (let readySince = startedAt; names.length > 0; await this.#pause()) {
-      const { unready, restarts } = await workloads.health(namespace, names)
+      const { unready, restarts, blocker } = await workloads.health(namespace, names, dropped)
+      const message = blocker === undefined ? watching(settleSeconds) : `Waiting, because ${blocker}.`
+      if (message !== this.#record.message) await this.#save({ message })
       for (const [pod, count] of Object.entries(restarts)) {
         if (count > (seen.get(pod) ?? count)) throw refused(`pod ${pod} restarted`)
         seen.set(pod, count)
@@ -194,7 +197,7 @@ export class Change {
       if (unready.length === 0) continue
       readySince = time.now()
       if (readySince - startedAt >= 1_000 * timeoutSeconds)
-        throw refused(`${listed(unready)} did not stay ready`)
+        throw refused(blocker ?? `${listed(unready)} did not stay ready`)
     }
     for (const { name, isTested } of parts) if (isTested) await (await this.#helm(id)).test(name)
     await this.#enter('pruning')
@@ -315,4 +318,8 @@ export class Change {
     await this.#attempt.pass.pause(ms)
     this.#attempt.signal.throwIfAborted()
   }
+}
+
+function watching(settleSeconds: number): string {
+  return `Watching the pods for ${settleSeconds} s.`
 }

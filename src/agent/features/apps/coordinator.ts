@@ -13,6 +13,7 @@ import {
 import { releaseIn, type Submission } from '../../../apps/request.ts'
 import type { Hash, NodeId } from '../../../core/model/ids.ts'
 import { sameData } from '../../../core/model/same-data.ts'
+import { hasCode } from '../../../errors/index.ts'
 import { notYet } from '../../api/respond.ts'
 import { type Controller, Wakeup } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
@@ -25,6 +26,9 @@ import { clipped, type Report } from './wire.ts'
 
 /** How often the records are read and announced while nothing happens. */
 const idleMs = 30_000
+
+/** How long a node may take to copy a release that it has offered, or to offer it again. */
+const offerLastsMs = 600_000
 
 interface CoordinatorInit
   extends Situated, Pick<AppPorts, 'ledger' | 'workloads'>, Uses<'self' | 'time' | 'crypto' | 'logger'> {
@@ -54,6 +58,7 @@ export class Coordinator implements Controller {
   readonly #init: CoordinatorInit
   readonly #reports = new Map<NodeId, Report | undefined>()
   readonly #taints = new Map<NodeId, boolean>()
+  #offeredAt = Number.NEGATIVE_INFINITY
   #records: readonly AppRecord[] = []
   #last = { situation: '', at: 0 }
   #announcing: Promise<unknown> = Promise.resolve()
@@ -65,6 +70,11 @@ export class Coordinator implements Controller {
   get isActive(): boolean {
     const { situation, self, lease } = this.#init
     return lease.isHeld || situation()?.coordinator === self
+  }
+
+  /** Whether a node has lately offered a release from its media, and has not been refused. */
+  get isExpecting(): boolean {
+    return this.#init.time.now() - this.#offeredAt < offerLastsMs
   }
 
   /** As last read; none on the other nodes. */
@@ -126,7 +136,11 @@ export class Coordinator implements Controller {
   }
 
   async submit(submission: Submission, isDryRun: boolean): Promise<readonly AppItem[]> {
-    const { value, version } = await this.admit(submission)
+    if (isDryRun) this.#offeredAt = this.#init.time.now()
+    const { value, version } = await this.admit(submission).catch((error: unknown) => {
+      if (hasCode(error, 'ERR_APP_REFUSED')) this.#offeredAt = Number.NEGATIVE_INFINITY
+      throw error
+    })
     if (isDryRun) return []
     await this.write(value, version)
     const what =

@@ -25,11 +25,15 @@ export function podsFeature(
     upstream = node && (await kubernetes.syncUpstreamDns(node))
     return node === undefined ? { afterMs: kubernetesPace.everyMs } : undefined
   }
+  const tidy = async (): Promise<void> => {
+    if (reconciler.isServing) await kubernetes.deleteShutdownPods()
+  }
   return {
     health,
     controllers: [
       { name: 'pod-checks', ...kubernetesPace, reconcile: () => health.tick() },
       { name: 'addons', ...kubernetesPace, reconcile: () => spreader.tick() },
+      { name: 'shutdown-pods', ...kubernetesPace, everyMs: 120_000, reconcile: tidy },
       { name: 'external-ip', ...kubernetesPace, everyMs: 15_000, reconcile: publish },
       { name: 'upstream-dns', ...kubernetesPace, everyMs: 15_000, reconcile: syncDns },
     ],
