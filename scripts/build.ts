@@ -15,7 +15,10 @@ const manifest = JSON.parse(readFileSync(`${top}/package.json`, 'utf8')) as {
   dependencies: Readonly<Record<string, string>>
 }
 
-/** The library does not bundle its dependencies: npm installs them, and programs that use the library share them. */
+/**
+ * npm installs these, and programs that use the library share them. libp2p is bundled instead: its own dependencies
+ * demand a newer Node than an installation needs, and npm would warn of each.
+ */
 const dependencies = Object.keys(manifest.dependencies).map((name) => new RegExp(`^${name}(/|$)`))
 
 rmSync(`${top}/dist`, { recursive: true, force: true })

@@ -8,7 +8,8 @@ import { readFacts } from '../adapters/facts.ts'
 import { K3sDateRepair } from '../adapters/k3s/date-repair.ts'
 import { createK3s } from '../adapters/k3s/k3s.ts'
 import { nodePasswordOf } from '../adapters/k3s/node-password.ts'
-import type { NetworkHooks, NetworkInit } from '../adapters/libp2p/index.ts'
+import type { NetworkInit } from '../adapters/libp2p/index.ts'
+import type { NetworkHooks } from '../adapters/libp2p/network.ts'
 import { createLinks } from '../adapters/netlink/links.ts'
 import { enableMtuProbing } from '../adapters/netlink/mtu-probing.ts'
 import { mtuOverLinks } from '../adapters/netlink/underlay.ts'
@@ -168,7 +169,7 @@ export interface Components {
 }
 
 export { tokenPrimitives } from '../adapters/crypto.ts'
-export type { OperatorGate } from '../adapters/libp2p/index.ts'
+export type { OperatorGate } from '../adapters/libp2p/operator-sessions.ts'
 export { createLogger } from '../adapters/log.ts'
 export type { LogFormat, Logger } from '../adapters/log.ts'
 

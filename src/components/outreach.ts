@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { NetworkHooks } from '../adapters/libp2p/index.ts'
+import type { NetworkHooks } from '../adapters/libp2p/network.ts'
 import type { Logger } from '../adapters/log.ts'
 import type { PortMapperInit } from '../adapters/port-mapping/port-mapper.ts'
 import type { AgentConfig } from '../config/index.ts'

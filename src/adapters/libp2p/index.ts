@@ -1,6 +1,4 @@
 export { plainNoise } from './handshakes.ts'
 export { createNetwork } from './network.ts'
-export type { OperatorGate } from './operator-sessions.ts'
-export type { NetworkHooks } from './network.ts'
 export type { HandshakeKeys, NetworkInit } from './settings.ts'
 export { isStreamFault } from './stream-fault.ts'
