@@ -1,0 +1,73 @@
+// Proves that what muster 0.4.0 stored of applications, volumes, site folders and bases stays usable. That release wrote the
+// files: in a sequence with two releases, backups and a move (with stand-ins for restic and Helm), and by `init` and `iso`.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
+import { afterAll, expect, it } from 'vitest'
+import { localVolumeOf } from '../src/adapters/k3s/volumes.ts'
+import { Memory } from '../src/agent/features/apps/memory.ts'
+import { describe, type Operation } from '../src/agent/features/volumes/protection/journal.ts'
+import { RepositoryStore } from '../src/agent/features/volumes/protection/store.ts'
+import { appPaths } from '../src/apps/places.ts'
+import { type AppRecord, heldBy, rollbackTarget } from '../src/apps/record.ts'
+import { blobsOf, readRelease } from '../src/apps/release.ts'
+import { AppStore } from '../src/apps/store.ts'
+import { openDelivery } from '../src/client/apps/delivery.ts'
+import { verifier } from '../src/components/app-tools.ts'
+import { verifyingCrypto } from '../src/components/backup-reading.ts'
+import { openMedia } from '../src/os/image/media.ts'
+import { muster } from './cli/fake-agent.ts'
+import { VirtualTime } from './support/virtual-time.ts'
+
+const fixture = (name: string): Buffer =>
+  readFileSync(new URL(`fixtures/site-0-4-0/${name}`, import.meta.url))
+const root = mkdtempSync(join(tmpdir(), 'muster-released-'))
+afterAll(() => rmSync(root, { recursive: true }))
+const files = JSON.parse(String(gunzipSync(fixture('files.json.gz')))) as Record<string, string>
+for (const [path, content] of Object.entries(files)) {
+  mkdirSync(dirname(join(root, path)), { recursive: true, mode: 0o700 })
+  writeFileSync(join(root, path), content, { encoding: 'base64', mode: 0o600 })
+}
+const { record, objects } = JSON.parse(String(fixture('kubernetes.json'))) as {
+  record: AppRecord
+  objects: Record<string, { data: { operation: string } }>
+}
+
+it("finds every release of an application's record, in the node's store and in its pack", async () => {
+  const store = await AppStore.open(join(root, appPaths.directory))
+  const releases = await Promise.all(heldBy(record).map((id) => readRelease(id, store.read, verifier)))
+  expect(releases.map(({ version }) => version)).toEqual(['1.4.0', '1.3.0'])
+  expect(releases.flatMap((each) => blobsOf(each)).filter((blob) => !store.has(blob))).toEqual([])
+  expect(rollbackTarget(record)?.version).toBe('1.3.0')
+  expect((await openDelivery(join(root, 'shop-1.4.0.app'), {})).release).toEqual(releases[0])
+  const memory = await Memory.open(join(root, 'var/lib/muster', appPaths.memory), new VirtualTime())
+  expect([memory.announcement.held, memory.highestSerial('shop')]).toEqual([heldBy(record), record.serial])
+})
+
+it('verifies every file of the backups of volumes', async () => {
+  const store = new RepositoryStore({ root, crypto: verifyingCrypto(), now: () => 0 } as never)
+  await store.load()
+  const intact: boolean[] = []
+  for (const repository of store.all)
+    for (const [name] of await repository.listed(repository.catalog!))
+      intact.push(await repository.isIntact(name, repository.catalog!))
+  expect([store.all.length, new Set(intact)]).toEqual([4, new Set([true])])
+})
+
+it('reads moved volumes, and the record of their move, as that release did', () => {
+  const volumes = Object.entries(objects).filter(([path]) => path.startsWith('/api/v1/persistentvolumes/'))
+  expect(volumes.map(([, each]) => localVolumeOf(each as never))).toMatchObject(
+    JSON.parse(readFileSync(join(root, 'var/lib/muster/volumes.json'), 'utf8')) as object,
+  )
+  const { data } = objects['/api/v1/namespaces/kube-system/configmaps/muster-volume-operation']!
+  expect(describe(JSON.parse(data.operation) as Operation)).toBe('the move of shop/db, shop/log to m1')
+})
+
+it('makes an ISO in a site folder, from the base whose publisher it trusts', async () => {
+  const site = join(root, 'shop')
+  const made = await muster(['iso', '--base', join(root, '1.0.0.base')], { MUSTER_SITE: site })
+  expect(made).toMatchObject({ code: 0, stderr: expect.not.stringContaining('on first use') })
+  const [token] = /muster2-\w+/.exec(readFileSync(join(site, 'site.yaml'), 'utf8'))!
+  expect(String(openMedia(join(site, 'out/muster.iso')).read('config.yaml'))).toContain(token)
+})
