@@ -3,7 +3,9 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 
 it('neither the package nor what it installs demands a newer Node', () => {
-  const { packages } = JSON.parse(readFileSync(new URL('../../package-lock.json', import.meta.url), 'utf8')) as {
+  const { packages } = JSON.parse(
+    readFileSync(new URL('../../package-lock.json', import.meta.url), 'utf8'),
+  ) as {
     packages: Record<string, { dev?: boolean; engines?: { node?: string } }>
   }
   const demanding = Object.entries(packages).filter(

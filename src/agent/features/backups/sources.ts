@@ -10,13 +10,13 @@ import { type MemberRecord, membersById } from '../../../core/model/member.ts'
 import type { NodeGlance } from '../../../core/node.ts'
 import type { ChunkExchange } from '../../../core/ports.ts'
 import { MusterError } from '../../../errors/index.ts'
+import { timeout } from '../../../system/time.ts'
 import { ChunkFetcher } from '../../chunk-fetcher.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { Holdings } from './holdings.ts'
 
 /** How long a peer may take to send its catalogue, and how long if it is still alive: then it is only slow. */
 const [catalogueMs, catalogueMsMax] = [6_000, 45_000]
-const livenessPollMs = 500
 
 export interface SourcesInit extends Uses<'time' | 'crypto' | 'connected'> {
   readonly holdings: Holdings
@@ -56,29 +56,26 @@ export class Sources {
     const { crypto, view } = this.#init
     const catalogue = shownBackups(peer).store?.catalogue ?? ''
     if (catalogue === '') return []
-    const ended = new AbortController()
-    void this.#bePatientWith(peer.nodeId, ended.signal).then(() => ended.abort())
     try {
       const fetcher = new ChunkFetcher({ ...this.#init, sources: () => [peer.nodeId] }, 'stored')
-      const bytes = await fetcher.download(catalogue, ended.signal)
+      const bytes = await fetcher.download(catalogue, this.#patienceWith(peer.nodeId))
       return (bytes === undefined ? [] : decodeCatalogue(bytes)).flatMap(({ id, signed }) => {
         const manifest = verifiedManifest(signed, crypto)
         return manifest !== undefined && isPlausible(manifest, view().chain, crypto) ? [{ id, manifest }] : []
       })
     } catch {
       return []
-    } finally {
-      ended.abort()
     }
   }
 
-  /** Resolves when this peer is no longer worth waiting for. */
-  async #bePatientWith(peer: NodeId, signal: AbortSignal): Promise<void> {
+  /** Aborts when this peer is no longer worth waiting for. */
+  #patienceWith(peer: NodeId): AbortSignal {
     const { time, view } = this.#init
-    const isAlive = (): boolean => membersById(view().membership).get(peer)?.liveness === 'alive'
-    await time.sleep(catalogueMs, signal)
-    for (let ms = catalogueMs; ms < catalogueMsMax && !signal.aborted && isAlive(); ms += livenessPollMs)
-      await time.sleep(livenessPollMs, signal)
+    const gone = new AbortController()
+    timeout(time, catalogueMs).addEventListener('abort', () => {
+      if (membersById(view().membership).get(peer)?.liveness !== 'alive') gone.abort()
+    })
+    return AbortSignal.any([gone.signal, timeout(time, catalogueMsMax)])
   }
 
   /** The bytes of a backup. Each chunk comes from whichever node has a good copy. Throws ERR_BACKUP_NOT_FOUND. */
