@@ -6,7 +6,7 @@ import { shownBackups } from '../../../core/backups/shown.ts'
 import { historyOf } from '../../../core/model/epoch.ts'
 import type { Hash, NodeId } from '../../../core/model/ids.ts'
 import { sortedIds } from '../../../core/model/ids.ts'
-import type { MemberRecord } from '../../../core/model/member.ts'
+import { type MemberRecord, membersById } from '../../../core/model/member.ts'
 import type { NodeGlance } from '../../../core/node.ts'
 import type { ChunkExchange } from '../../../core/ports.ts'
 import { MusterError } from '../../../errors/index.ts'
@@ -15,8 +15,8 @@ import { ChunkFetcher } from '../../chunk-fetcher.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { Holdings } from './holdings.ts'
 
-/** How long a peer may take to send its catalogue. */
-const catalogueMs = 6_000
+/** How long a peer may take to send its catalogue, and how long if it is still alive: then it is only slow. */
+const [catalogueMs, catalogueMsMax] = [6_000, 45_000]
 
 export interface SourcesInit extends Uses<'time' | 'crypto' | 'connected'> {
   readonly holdings: Holdings
@@ -58,7 +58,7 @@ export class Sources {
     if (catalogue === '') return []
     try {
       const fetcher = new ChunkFetcher({ ...this.#init, sources: () => [peer.nodeId] }, 'stored')
-      const bytes = await fetcher.download(catalogue, timeout(this.#init.time, catalogueMs))
+      const bytes = await fetcher.download(catalogue, this.#patienceWith(peer.nodeId))
       return (bytes === undefined ? [] : decodeCatalogue(bytes)).flatMap(({ id, signed }) => {
         const manifest = verifiedManifest(signed, crypto)
         return manifest !== undefined && isPlausible(manifest, view().chain, crypto) ? [{ id, manifest }] : []
@@ -66,6 +66,16 @@ export class Sources {
     } catch {
       return []
     }
+  }
+
+  /** Aborts when this peer is no longer worth waiting for. */
+  #patienceWith(peer: NodeId): AbortSignal {
+    const { time, view } = this.#init
+    const gone = new AbortController()
+    timeout(time, catalogueMs).addEventListener('abort', () => {
+      if (membersById(view().membership).get(peer)?.liveness !== 'alive') gone.abort()
+    })
+    return AbortSignal.any([gone.signal, timeout(time, catalogueMsMax)])
   }
 
   /** The bytes of a backup. Each chunk comes from whichever node has a good copy. Throws ERR_BACKUP_NOT_FOUND. */
