@@ -1,6 +1,6 @@
 import type { Backups, MachineSystem } from '../core/ports.ts'
 import type { Handlers } from './api/server.ts'
-import { type AppsFeature, appsFeature } from './features/apps/index.ts'
+import { appsFeature } from './features/apps/index.ts'
 import { backupsFeature } from './features/backups/index.ts'
 import { clockFeature } from './features/clock/index.ts'
 import { clusterFeature } from './features/cluster/index.ts'
@@ -16,6 +16,9 @@ import { siteFeature } from './features/site/index.ts'
 import { statusFeature } from './features/status/index.ts'
 import { tokenFeature } from './features/token/index.ts'
 import { volumesFeature } from './features/volumes/index.ts'
+import { auditIn } from './operations/audit.ts'
+import { OperationBoard } from './operations/board.ts'
+import { rebootsOf } from './operations/reboots.ts'
 import { isMachine } from './own-config.ts'
 import { assemble, type Context, type Feature, readChunkOf } from './runtime/feature.ts'
 
@@ -43,26 +46,31 @@ export async function createFeatures(context: Context): Promise<Features> {
   const encryption = await encryptionFeature(context)
   const token = tokenFeature(context)
   const backups = backupsFeature(context, encryption, token)
-  const changingApp = (): string | undefined => apps.changing()
-  const volumes = volumesFeature(context, changingApp)
-  const nodes = nodesFeature(context, volumes)
+  const events = await eventsFeature(context)
+  const [board, audit] = [new OperationBoard(), auditIn(events)]
+  const volumes = volumesFeature(context, { board, audit })
+  const nodes = nodesFeature(context, volumes, board)
   const pods = podsFeature(context, nodes)
   const releases = await releasesFeature(context, {
     backups: backups.service,
     node: nodes.own,
     pods: pods.health,
-    changingApp,
+    board,
   })
   const isServing = (): boolean => nodes.reconciler.isServing
-  const apps: AppsFeature = appsFeature(context, {
+  const apps = appsFeature(context, {
     isServing,
     intake: releases.intake,
     stageImage: (image, work) => releases.system.receive(image, work),
     backUpEtcd: (signal) => backups.service.take(() => undefined, signal),
     backUpVolumes: volumes.backUpNamespace,
-    volumeOperation: volumes.operationIn,
+    board,
+    audit,
   })
-  const events = await eventsFeature(context)
+  board.report('reboot', () => rebootsOf(context.glance()))
+  board.report('leave', () => nodes.own.operations)
+  board.report('app', apps.operations)
+  board.report('volume', volumes.operations)
   const features = assemble([
     clock,
     apiAddress,
@@ -79,6 +87,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     namesFeature(context),
     netbootFeature(context),
     events,
+    { routes: { 'GET /v1/operations': () => board.list() } },
     nodeStatusFeature(context, events, isServing),
     siteFeature(context, events, encryption, apps.items),
     clusterFeature(context, events),

@@ -43,6 +43,7 @@ import type {
   ControllerList,
   EventList,
   EventQuery,
+  OperationList,
   PlanHistory,
   RecoveryKeyQuery,
   RecoveryKeyResource,
@@ -113,6 +114,8 @@ export interface Routes {
   'GET /v1/conditions': Call<ConditionList>
   /** The loops of this node's agent, and whether they work. */
   'GET /v1/controllers': Call<ControllerList>
+  /** The reboots, changes of applications and moves of volumes that are under way. */
+  'GET /v1/operations': Call<OperationList>
   /** The overlay addresses and their nodes. */
   'GET /v1/addresses': Call<AddressList>
   /** The local volumes and their nodes. It needs no quorum. */

@@ -325,6 +325,28 @@ export interface VolumeList extends Resource<'VolumeList'> {
   readonly items: readonly VolumeItem[]
 }
 
+/** Long work for which other work may have to wait. */
+export interface OperationItem {
+  readonly kind: 'reboot' | 'leave' | 'app' | 'volume'
+  /** For example `the move of shop/db to edge-2`. */
+  readonly title: string
+  readonly phase: string
+  /** The names of the nodes and of the namespaces that it changes. */
+  readonly nodes: readonly string[]
+  readonly namespaces: readonly string[]
+  /** What it is doing, or waiting for. */
+  readonly message?: string | undefined
+  /** The operator key that has signed a move or a restore. */
+  readonly signer?: string | undefined
+}
+
+/** The operations that are under way. Only its own node lists a drain. */
+export interface OperationList extends Resource<'OperationList'> {
+  readonly items: readonly OperationItem[]
+  /** The kinds that may be missing, because no server has responded. */
+  readonly unknown: readonly OperationItem['kind'][]
+}
+
 /** One of the agent's loops. */
 export interface ControllerItem {
   readonly name: string

@@ -7,7 +7,13 @@ import type {
   PlanResource,
   StatusResource,
 } from '../api/resources.ts'
-import type { ControllerItem, VolumeItem, VolumeList } from '../api/site-resources.ts'
+import type {
+  ControllerItem,
+  OperationItem,
+  OperationList,
+  VolumeItem,
+  VolumeList,
+} from '../api/site-resources.ts'
 import { roleText } from '../terminal/role-text.ts'
 import { retryText } from '../client/goals.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
@@ -263,4 +269,22 @@ export function volumesText({ source, items }: VolumeList, view: TableView): str
     problem ? `${claim}: ${problem}. ${remedy}\n` : [],
   )
   return formatTable(volumeColumns, items, view) + problems.join('') + note
+}
+
+const operationColumns: readonly Column<OperationItem>[] = [
+  { title: 'KIND', of: ({ kind }) => kind },
+  { title: 'OPERATION', of: ({ title }) => title },
+  { title: 'PHASE', of: ({ phase }) => phase },
+  { title: 'SIGNER', of: ({ signer = '' }) => signer.slice(0, 8) },
+  { title: 'MESSAGE', of: ({ message = '' }) => message },
+  { title: 'NODES', of: ({ nodes }) => nodes.join(', '), wide: true },
+]
+
+export function operationsText({ items, unknown }: OperationList, view: TableView): string {
+  const notes = unknown
+    .map((kind) => `No server can list the ${kind} operations. See \`muster why\`.\n`)
+    .join('')
+  return items.length === 0
+    ? notes || 'No operation is under way.\n'
+    : formatTable(operationColumns, items, view) + notes
 }

@@ -21,6 +21,7 @@ import type {
   ControllerList,
   EventList,
   EventQuery,
+  OperationList,
   PlanHistory,
   SiteResource,
   VolumeItem,
@@ -152,6 +153,11 @@ export class MusterClient {
   /** The loops of the agent, and whether they work. */
   controllers(options?: RequestOptions): Promise<ControllerList> {
     return this.#session(options).call('GET /v1/controllers')
+  }
+
+  /** The reboots, changes of applications and moves of volumes that are under way. */
+  operations(options?: RequestOptions): Promise<OperationList> {
+    return this.#session(options).call('GET /v1/operations')
   }
 
   /** The local volumes and their nodes. */

@@ -1,13 +1,11 @@
 import { closest } from '../config/suggest.ts'
+import { parseDuration } from '../core/model/duration.ts'
 
 // Helpers for what a person has typed. The command line uses them too, so this file must stay cheap to load.
 
 /** Milliseconds of a duration such as `180` (seconds), `30s` or `3m`; undefined if the text is not one. */
 export function spanMs(text: string): number | undefined {
-  const match = /^(\d{1,9})(ms|s|m|h)?$/.exec(text)
-  if (match === null) return undefined
-  const unitMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }[match[2] ?? 's'] ?? 1_000
-  return Number(match[1]) * unitMs
+  return parseDuration(/^\d+$/.test(text) ? `${text}s` : text)
 }
 
 /** The shortest prefix that is suggested for the one candidate that begins with it. */

@@ -1,6 +1,7 @@
 import { z } from 'zod'
 import { appLimits } from '../apps/limits.ts'
 import { namePattern, versionPattern } from '../apps/release.ts'
+import { parseDuration } from '../core/model/duration.ts'
 import type { ConfigSource } from './positions.ts'
 import { type Complain, readStrictYaml, type StrictReading } from './strict-yaml.ts'
 
@@ -83,7 +84,7 @@ const schema: z.ZodType<AppFile> = z.strictObject({
 })
 
 export function secondsIn(text: string): number {
-  return Number.parseInt(text) * 60 ** 'smh'.indexOf(text.slice(-1))
+  return (parseDuration(text) ?? Infinity) / 1_000
 }
 
 export function readAppFile(source: ConfigSource): StrictReading<AppFile> {

@@ -259,11 +259,7 @@ const waits: Readonly<Record<string, readonly string[]>> = {
   'features/site/index.ts': ['the next line for a watcher'],
   'features/site/observer.ts': ['the expiry of reports', 'the expiry of support files'],
   'features/status/index.ts': ['the next line for a watcher'],
-  'features/volumes/protection/driver.ts': [
-    'the change of an application',
-    'a disruption budget',
-    'the end of the pods in a move',
-  ],
+  'features/volumes/protection/driver.ts': ['a disruption budget', 'the end of the pods in a move'],
   'features/volumes/protection/index.ts': ['a server for a request'],
   'features/volumes/protection/operations.ts': [
     'the end of an operation',
@@ -271,6 +267,7 @@ const waits: Readonly<Record<string, readonly string[]>> = {
   ],
   'features/volumes/protection/peers.ts': ["the end of a peer's job"],
   'features/volumes/protection/taker.ts': ['the next second'],
+  'operations/turn.ts': ['another operation'],
 }
 
 /** Any timer can be made into a loop, so each one has to be listed. */

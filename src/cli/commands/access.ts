@@ -227,8 +227,7 @@ async function newVoucher(invocation: Invocation): Promise<void> {
 
 /** A date, or a duration from now. Throws ERR_USAGE. */
 function dateOf(text: string): Date {
-  const days = /^(\d{1,5})d$/.exec(text)?.[1]
-  const span = days === undefined ? spanMs(text) : Number(days) * 86_400_000
+  const span = spanMs(text)
   if (span !== undefined) return new Date(Date.now() + span)
   const date = /^\d{4}-\d\d-\d\d/.test(text) ? new Date(text) : new Date(Number.NaN)
   if (Number.isNaN(date.getTime()))

@@ -12,6 +12,7 @@ import {
   controllerColumns,
   explanationText,
   nodeColumns,
+  operationsText,
   peerColumns,
   planText,
   volumesText,
@@ -79,6 +80,12 @@ export const getCommands: readonly Command[] = [
     "List the loops of this node's agent, and whether they work",
     (client, options) => client.controllers(options),
     ({ items }, view) => formatTable(controllerColumns, items, view),
+  ),
+  readCommand(
+    'get operations',
+    'List the reboots, changes of applications and moves of volumes that are under way',
+    (client, options) => client.operations(options),
+    operationsText,
   ),
   readCommand(
     'get addresses',

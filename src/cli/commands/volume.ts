@@ -1,5 +1,6 @@
 import type { VolumeBackup } from '../../api/volume-resources.ts'
 import type { VolumeOptions } from '../../client/types.ts'
+import { parseDuration } from '../../core/model/duration.ts'
 import { bytesText, formatAge } from '../../core/status/phrases.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import { type Column, formatTable, type TableView } from '../../terminal/table.ts'
@@ -207,9 +208,8 @@ function volumeOptionsOf(invocation: Invocation): VolumeOptions {
 
 /** Without a zone, it is this computer's time. */
 function timeOf(text: string): Date {
-  const [, count, unit = ''] = /^(\d{1,5})([mhd])$/.exec(text) ?? []
-  const minutes = { m: 1, h: 60, d: 1_440 }[unit]
-  if (minutes !== undefined) return new Date(Date.now() - Number(count) * minutes * 60_000)
+  const ageMs = parseDuration(text)
+  if (ageMs !== undefined) return new Date(Math.max(0, Date.now() - ageMs))
   const date = new Date(/^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/.test(text) ? text.replace(' ', 'T') : Number.NaN)
   if (Number.isNaN(date.getTime()))
     throw usage('--at takes a time such as 2027-03-01T14:00Z, or an age such as 30m, 3h or 2d')

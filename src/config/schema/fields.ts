@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { parseDuration } from '../../core/model/duration.ts'
 
 // Field types that all blocks share. Everything is optional: a file contains only what it changes.
 
@@ -104,8 +105,7 @@ const unitsMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 
 
 /** Converts a duration that passed its schema to milliseconds. */
 export function durationMs(span: string): number {
-  const [, digits, unit] = /^(\d+)(\w+)$/.exec(span) ?? []
-  return Number(digits) * (unitsMs[unit ?? ''] ?? Number.NaN)
+  return parseDuration(span) ?? Number.NaN
 }
 
 /** Formats milliseconds as the shortest duration string. */

@@ -1,3 +1,5 @@
+import { parseDuration } from '../model/duration.ts'
+
 // When a volume is backed up, and which of its backups are kept.
 
 export const hourSeconds = 3_600
@@ -19,8 +21,6 @@ export interface VolumePolicy {
   /** Annotations that are not understood. The default applies instead, so that a typo never stops the backups. */
   readonly mistakes: readonly string[]
 }
-
-const units: Readonly<Record<string, number>> = { s: 1, m: 60, h: hourSeconds, d: daySeconds }
 
 export function policyOf(annotations: Readonly<Record<string, string>> = {}): VolumePolicy {
   const unread = new Set(Object.keys(annotations))
@@ -54,9 +54,8 @@ function truthOf(text: string): boolean | undefined {
 }
 
 function secondsOf(text: string, least: number, most: number): number | undefined {
-  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? []
-  const seconds = Number(count) * (units[unit] ?? 0)
-  return seconds >= least && seconds <= most ? seconds : undefined
+  const seconds = (parseDuration(text) ?? Number.NaN) / 1_000
+  return Number.isInteger(seconds) && seconds >= least && seconds <= most ? seconds : undefined
 }
 
 interface Aged {

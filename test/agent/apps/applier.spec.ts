@@ -12,6 +12,7 @@ import type { Lacking } from '../../../src/agent/features/apps/coordinator.ts'
 import { Lease } from '../../../src/agent/features/apps/lease.ts'
 import type { Situation } from '../../../src/agent/features/apps/situation.ts'
 import { Wakeup } from '../../../src/agent/runtime/controller.ts'
+import type { OperationItem } from '../../../src/api/site-resources.ts'
 import { admit } from '../../../src/apps/admit.ts'
 import { parseObjects } from '../../../src/apps/objects.ts'
 import { type AppRecord, heldBy, isFinal } from '../../../src/apps/record.ts'
@@ -21,6 +22,7 @@ import { newSecretsKey, sealSecrets } from '../../../src/apps/secrets.ts'
 import { MusterError } from '../../../src/errors/index.ts'
 import { aborted } from '../../../src/system/time.ts'
 import { runControllers, silent } from '../../support/controllers.ts'
+import { boardOf, underWay } from '../../support/operations.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 
 const secretsKey = await newSecretsKey()
@@ -37,11 +39,10 @@ class Site {
     operators: ['key'],
     nodes: [node],
     coordinator: 'a',
-    rebooting: [],
     window: null,
   }
   lacking: readonly Lacking[] = []
-  volumeOperation: string | undefined
+  other: OperationItem | undefined
   /** The step of the record in each backup of etcd. */
   readonly backups: string[] = []
   /** Until then, Helm's upgrades and rollbacks fail. */
@@ -112,7 +113,7 @@ class Site {
       situation: () => this.situation,
       backUpVolumes: this.backUp,
       backUpEtcd: async () => this.backups.push(this.record.step),
-      volumeOperation: async () => this.volumeOperation,
+      board: boardOf(() => this.other),
       helm: (...terms) => {
         const fail = (): Promise<never> => Promise.reject(new Error('failed calling webhook'))
         return {
@@ -234,8 +235,8 @@ it.each<[RegExp, (site: Site) => unknown]>([
     (site) => (site.situation = { ...site.situation, operators: [] }),
   ],
   [/^spreading .*a \(10 %\)/, (site) => (site.lacking = [{ name: 'a', detail: '10 %', isFull: false }])],
-  [/^waiting .*the move of data/, (site) => (site.volumeOperation = 'the move of data')],
-  [/^waiting .*b to reboot/, (site) => (site.situation = { ...site.situation, rebooting: ['b'] })],
+  [/^waiting .*the move of shop/, (site) => (site.other = underWay.volume)],
+  [/^waiting .*the reboot of b/, (site) => (site.other = underWay.reboot)],
 ])('changes nothing: %s', async (status, arrange) => {
   const site = (await running()).request('2')
   arrange(site)
@@ -245,7 +246,7 @@ it.each<[RegExp, (site: Site) => unknown]>([
 })
 
 it.each<[RegExp, (site: Site) => unknown]>([
-  [/^running/, (site) => (site.situation = { ...site.situation, rebooting: ['b'] })],
+  [/^running/, (site) => (site.other = underWay.reboot)],
   [
     /^failed .*not reached a \(10 %\)/,
     (site) => (site.lacking = [{ name: 'a', detail: '10 %', isFull: false }]),

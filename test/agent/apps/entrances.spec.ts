@@ -49,7 +49,6 @@ async function newSite() {
     operators: [key.publicKey],
     nodes: [],
     coordinator: 'a',
-    rebooting: [],
     window: { from: 60, until: 120 },
   }
   const [appStore, memory] = [

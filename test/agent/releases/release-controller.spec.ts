@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { drainMsDefault } from '../../../src/agent/features/nodes/drain.ts'
 import type { SystemIntent } from '../../../src/core/model/rollout.ts'
 import { MusterError } from '../../../src/errors/index.ts'
+import { underWay } from '../../support/operations.ts'
 import { image, newDisk, Rig } from './rig.ts'
 
 const other = { ...image, id: 'c1'.repeat(32), version: '3' }
@@ -326,16 +327,13 @@ it('a node whose pods have stopped working reboots only once they work again', a
   expect(rig.restarts).toHaveLength(1)
 })
 
-it('a node does not reboot while an application is between two versions', async () => {
+it.each([underWay.app, underWay.volume])('a node does not reboot during $title', async (other) => {
   const rig = new Rig()
-  rig.changingApp = 'shop'
+  rig.other = other
   rig.want({ turn: 1 })
   await rig.time.pass(120_000)
-  expect([rig.drained, rig.reports.at(-1)?.detail]).toEqual([
-    0,
-    'postponed: the application shop is being changed',
-  ])
-  rig.changingApp = undefined
+  expect([rig.drained, rig.reports.at(-1)?.detail]).toEqual([0, `postponed: waiting for ${other.title}`])
+  rig.other = undefined
   await rig.time.pass(30_000)
   expect(rig.restarts).toHaveLength(1)
 })

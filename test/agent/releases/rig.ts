@@ -1,6 +1,7 @@
 import type { DrainProgress } from '../../../src/agent/features/nodes/own-node.ts'
 import { ReleaseController } from '../../../src/agent/features/releases/release-controller.ts'
 import type { Runtime } from '../../../src/agent/runtime/runtime.ts'
+import type { OperationItem } from '../../../src/api/site-resources.ts'
 import type { Release, SystemIntent, SystemReport } from '../../../src/core/model/rollout.ts'
 import type {
   Installations,
@@ -12,6 +13,7 @@ import type {
   RunProgram,
 } from '../../../src/core/ports.ts'
 import { runControllers } from '../../support/controllers.ts'
+import { boardOf } from '../../support/operations.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 
 export const image: Release = {
@@ -67,7 +69,7 @@ export class Rig implements Installations, ChunkExchange {
   /** The cluster has no backup from before the rollout yet. */
   isRolloutWaiting = false
   podFailure: string | undefined
-  changingApp: string | undefined
+  other: OperationItem | undefined
   drainMs = 3_000
   drained = 0
   stays = 0
@@ -91,7 +93,7 @@ export class Rig implements Installations, ChunkExchange {
       installations: this,
       chunks: this,
       backups: this,
-      changingApp: () => this.changingApp,
+      board: boardOf(() => this.other),
       pods: { watch: () => () => this.podFailure },
       distribution: { handOver: async () => void this.handOvers.push(this.restarts.length) },
       run,

@@ -15,9 +15,11 @@ import {
   type FoundDirectory,
   Surveyor,
 } from '../../../src/agent/features/volumes/protection/survey.ts'
+import type { OperationItem } from '../../../src/api/site-resources.ts'
 import type { VolumeIntent } from '../../../src/api/volume-resources.ts'
 import { MusterError } from '../../../src/errors/index.ts'
 import { silent } from '../../support/controllers.ts'
+import { boardOf, underWay } from '../../support/operations.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 import {
   catalogOf,
@@ -63,7 +65,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     cordoned: '',
     eviction: 201,
     journal: '',
-    changingApp: undefined as string | undefined,
+    other: undefined as OperationItem | undefined,
     log: [] as string[],
   }
   const ask = async (_: unknown, { path, method }: KubeRequest) => {
@@ -104,7 +106,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     peers: peersOf(nodes, { banned: world.banned, ask: respond }),
     inventory: { known: volumes, current: async () => volumes },
     targets: () => [bucket],
-    changingApp: () => world.changingApp,
+    board: boardOf(() => world.other),
   } as never
   const credentials = { accessKeyId: '', secretAccessKey: '' }
   const propose = async (action: VolumeIntent['action'], choice: Partial<VolumeIntent> = {}) =>
@@ -224,15 +226,31 @@ it("neither holds up nor rewinds a database for its pod's cache, whose backups a
   expect(await times(cache.claim)).toEqual([1, 9])
 })
 
-it('lets `volume move` follow a recovery', async () => {
+it('lets `volume move` follow a recovery that 0.4.0 has recorded, and runs no record that it cannot read', async () => {
   const { world, operations } = newSite()
   world.journal = JSON.stringify({
     id: 'first',
     intent: { action: 'recover', claims: [claim] },
-    to: { name: 'a' },
+    to: { id: a.id, name: 'a' },
     items: [],
+    history: '',
+    phase: 'copy',
+    passwords: {},
+    credentials: '',
+    driver: server.id,
+    beat: 0,
+    message: '',
+    earlier: [],
   })
   expect((await operations.propose({ action: 'move', claims: [claim] }, work)).running).toBe('first')
+  for (const text of [
+    world.journal.replace('{', '{"format":2,'),
+    world.journal.replace('copy', 'mirror'),
+    '{',
+  ]) {
+    world.journal = text
+    await expect(operations.reconcile()).rejects.toThrow('is damaged, or was written by a newer')
+  }
 })
 
 it('calls no volume protected that it cannot save', () => {
@@ -338,7 +356,7 @@ it.each([
 
 it('ends no pod while an application is between two versions', async () => {
   const { world, time, leave, operations, operation } = newSite(volumeOn(a))
-  world.changingApp = 'shop'
+  world.other = underWay.app
   await leave()
   void operations.reconcile()
   await time.pass(30_000)
@@ -346,7 +364,7 @@ it('ends no pod while an application is between two versions', async () => {
     phase: 'copy',
     message: 'waiting for the change of the application shop',
   })
-  world.changingApp = undefined
+  world.other = undefined
   await time.pass(5_000)
   expect(operation().phase).toBe('done')
 })
@@ -399,4 +417,14 @@ it('says that a move off a filling disk needs room', () => {
   expect(
     volumesProtected([{ ...volumeOn(a), state: 'available', isFilling: true }], undefined)?.hint,
   ).toContain('10% free')
+})
+
+it('begins no move to a node that reboots, but does not wait forever', async () => {
+  const { world, time, leave, operation } = newSite(volumeOn(a))
+  Object.assign(world, { other: underWay.reboot, cordoned: 'server' })
+  await leave()
+  await time.pass(590_000)
+  expect(world.journal).toBe('')
+  await time.pass(20_000)
+  expect(operation().phase).toBe('copy')
 })

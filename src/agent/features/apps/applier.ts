@@ -2,6 +2,7 @@ import { type AppRecord, isChanging, isFinal } from '../../../apps/record.ts'
 import { refused } from '../../../apps/release.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import { listed } from '../../../core/status/phrases.ts'
+import type { OperationBoard } from '../../operations/board.ts'
 import type { Controller, NextPass, Pass, Wakeup } from '../../runtime/controller.ts'
 import { Change, type ChangeInit } from './change.ts'
 import { check, namespacesOf } from './check.ts'
@@ -15,14 +16,11 @@ import { windowWait } from './situation.ts'
 const spreadPollMs = 400
 /** A request fails if it gets no closer to its change for this long. */
 const stallMsMax = 3_600_000
-/** A node that does not return from its reboot keeps its lease, and must not block an urgent release. */
-const rebootMsMax = 1_800_000
 
 export interface ApplierInit extends ChangeInit {
   readonly coordinator: Pick<Coordinator, 'records' | 'work' | 'read' | 'write' | 'announce' | 'lacking'>
   readonly lease: Pick<Lease, 'hold'>
-  /** Describes the move or restore of a volume that is under way in these namespaces. */
-  readonly volumeOperation: (namespaces: readonly string[]) => Promise<string | undefined>
+  readonly board: OperationBoard
 }
 
 /**
@@ -144,18 +142,14 @@ export class Applier implements Controller {
     { isFromChannel, delegation, namespaces }: AppRecord,
     effort: Effort,
   ): Promise<string | undefined> {
-    const { time, volumeOperation } = this.#init
+    const { time, board } = this.#init
     const situation = this.#init.situation()
     if (situation === undefined) return 'the cluster to be active'
-    const { rebooting } = situation
-    const awaited =
-      (isFromChannel && windowWait(delegation, situation, time)) || (await volumeOperation(namespaces))
-    if (awaited !== undefined) {
-      effort.forgetStalls()
-      return awaited
-    }
-    return rebooting.length > 0 && effort.stalledMs(...rebooting) < rebootMsMax
-      ? `${listed(rebooting)} to reboot for the rollout`
-      : undefined
+    const window = isFromChannel ? windowWait(delegation, situation, time) : undefined
+    const blocker = window
+      ? { title: window, limitMs: Infinity }
+      : await board.blockerOf({ kind: 'app', namespaces })
+    if (blocker?.limitMs === Infinity) effort.forgetStalls()
+    return blocker && effort.stalledMs(blocker.title) < blocker.limitMs ? blocker.title : undefined
   }
 }

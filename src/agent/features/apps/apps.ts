@@ -2,6 +2,7 @@ import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import type { AppDiff, AppItem, AppList, AppRequestBody } from '../../../api/app-resources.ts'
 import { apiVersion } from '../../../api/resources.ts'
+import type { OperationItem } from '../../../api/site-resources.ts'
 import { appPaths } from '../../../apps/places.ts'
 import { type Submission, submissionCodec } from '../../../apps/request.ts'
 import { AppStore } from '../../../apps/store.ts'
@@ -10,6 +11,7 @@ import { parseJson } from '../../../core/model/json.ts'
 import type { SiteResponder } from '../../../core/model/site-ports.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { messageOf, usage } from '../../../errors/index.ts'
+import type { Audit } from '../../operations/audit.ts'
 import type { Context } from '../../runtime/feature.ts'
 import type { Intake } from '../releases/intake.ts'
 import { Applier, type ApplierInit } from './applier.ts'
@@ -28,7 +30,8 @@ import { situationOf } from './situation.ts'
 import { type ImageStager, upgradeFromStick } from './stick-image.ts'
 
 /** What applications need of other features. */
-export interface Neighbours extends Pick<ApplierInit, 'backUpEtcd' | 'backUpVolumes' | 'volumeOperation'> {
+export interface Neighbours extends Pick<ApplierInit, 'backUpEtcd' | 'backUpVolumes' | 'board'> {
+  readonly audit: Audit
   /** Whether this node is a ready server with a current plan. */
   readonly isServing: () => boolean
   readonly intake: Pick<Intake, 'receiveWith'>
@@ -38,7 +41,7 @@ export interface Neighbours extends Pick<ApplierInit, 'backUpEtcd' | 'backUpVolu
 export interface Apps {
   readonly answer: SiteResponder
   items(): readonly AppItem[]
-  changing(): string | undefined
+  operations(): readonly OperationItem[]
   conditions(): readonly (ConditionDraft | undefined)[]
   readChunk(chunk: Hash): Promise<Uint8Array | undefined>
   list(): Promise<AppList>
@@ -92,7 +95,7 @@ export async function openApps(context: Context, neighbours: Neighbours): Promis
   return {
     answer: (request, from) => exchange.answer(request, from),
     items: () => memory.announcement.items,
-    changing: () => memory.changing,
+    operations: () => memory.operations,
     conditions: () => [
       applicationsCurrent(memory.announcement.items, holder.report, media.installBlocker),
       media.condition,

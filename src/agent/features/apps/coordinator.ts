@@ -14,6 +14,7 @@ import { releaseIn, type Submission } from '../../../apps/request.ts'
 import type { Hash, NodeId } from '../../../core/model/ids.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import { notYet } from '../../api/respond.ts'
+import type { Audit } from '../../operations/audit.ts'
 import { type Controller, Wakeup } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { Exchange } from './exchange.ts'
@@ -32,6 +33,7 @@ interface CoordinatorInit
   readonly library: Pick<Library, 'index'>
   readonly lease: Pick<Lease, 'isHeld'>
   readonly memory: Memory
+  readonly audit?: Audit
 }
 
 /** A node that runs pods, and lacks the images of a release. */
@@ -136,6 +138,12 @@ export class Coordinator implements Controller {
         ? `operator key ${submission.signer.slice(0, 12)}`
         : `release key ${value.delegation?.key.slice(0, 12)}`
     this.#init.logger.info({ reason: 'AppRequested' }, `accepted ${what}, signed by the ${key}`)
+    if (submission.kind === 'request')
+      this.#init.audit?.({
+        ...submission,
+        kind: 'app',
+        wish: value.wanted === null ? `remove ${value.name}` : `run ${what}`,
+      })
     void this.announce()
     this.work.wake()
     return [this.#itemOf(value)]

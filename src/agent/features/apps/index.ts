@@ -9,8 +9,7 @@ import type { Apps, Neighbours } from './apps.ts'
 export interface AppsFeature extends Serving<'apps'> {
   /** As the servers last announced them. */
   readonly items: () => readonly AppItem[]
-  /** The application for whose change reboots and moves of volumes wait. */
-  readonly changing: () => string | undefined
+  readonly operations: Apps['operations']
 }
 
 /** Applications and USB sticks. The rest of this folder is loaded when the node first meets one. */
@@ -46,7 +45,7 @@ export function appsFeature(context: Context, neighbours: Neighbours): AppsFeatu
   return {
     controllers: [{ name: 'app-watch', everyMs: 3_000, reconcile }],
     items: () => apps?.items() ?? [],
-    changing: () => apps?.changing(),
+    operations: () => apps?.operations() ?? [],
     conditions: () => apps?.conditions() ?? [],
     readChunk: async (chunk) => apps?.readChunk(chunk),
     routes: {

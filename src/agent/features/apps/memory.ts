@@ -1,3 +1,4 @@
+import type { OperationItem } from '../../../api/site-resources.ts'
 import { isChanging } from '../../../apps/record.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
@@ -45,11 +46,18 @@ export class Memory {
     return this.#time.now() - this.#heardAt < currentMs
   }
 
-  /** The application for whose change reboots and moves of volumes wait. */
-  get changing(): string | undefined {
-    return this.announcement.items.find(
-      ({ step }) => this.isCurrent && (step === 'backing-up' || isChanging(step)),
-    )?.name
+  /** The applications that are between two versions. */
+  get operations(): readonly OperationItem[] {
+    return this.announcement.items
+      .filter(({ step }) => this.isCurrent && (step === 'backing-up' || isChanging(step)))
+      .map(({ name, namespace, step, message }) => ({
+        kind: 'app',
+        title: `the change of the application ${name}`,
+        phase: step,
+        nodes: [],
+        namespaces: [namespace],
+        message,
+      }))
   }
 
   readonly highestSerial = (name: string): number => {

@@ -28,8 +28,6 @@ export interface Situation {
   readonly nodes: readonly AppNode[]
   /** The first ready server. Nodes may disagree for a moment, which the Lease makes harmless. */
   readonly coordinator: NodeId | undefined
-  /** Names of the nodes that may reboot for a rollout. */
-  readonly rebooting: readonly string[]
   readonly window: MaintenanceWindow | null
 }
 
@@ -47,7 +45,7 @@ export function situationOf({ glance, connected }: Uses<'glance' | 'connected'>)
   if (plan?.header.phase !== 'active') return undefined
   const { header, body } = plan
   const [members, reached] = [membersById(membership), new Set([membership.self, ...connected()])]
-  const [{ operators, banned }, { turns, pace }] = [trustOf(body), rolloutOf(body)]
+  const [{ operators, banned }, { pace }] = [trustOf(body), rolloutOf(body)]
   const nodes = body.assignments.flatMap(({ nodeId: id, name, role }): readonly AppNode[] => {
     const { record, liveness } = members.get(id) ?? {}
     if (
@@ -70,9 +68,6 @@ export function situationOf({ glance, connected }: Uses<'glance' | 'connected'>)
     operators,
     nodes,
     coordinator: nodes.find(({ isServer, runsPods }) => isServer && runsPods)?.id,
-    rebooting: body.assignments
-      .filter(({ nodeId }) => turns.some((turn) => turn.nodeId === nodeId))
-      .map(({ name }) => name),
     window: pace.window,
   }
 }

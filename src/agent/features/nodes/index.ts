@@ -1,6 +1,7 @@
 import { apiVersion } from '../../../api/resources.ts'
 import { waitFor } from '../../../core/status/condition-log.ts'
 import { acceptedOrThrow, submit } from '../../api/respond.ts'
+import type { OperationBoard } from '../../operations/board.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import { Demotions } from './demotion.ts'
 import { OwnNode } from './own-node.ts'
@@ -16,8 +17,12 @@ export type NodesFeature = Serving<'leave' | 'drain'> & {
 export const kubernetesPace = { everyMs: 2_000, failure: { reason: 'NodesUnseen', level: 'debug' } } as const
 
 /** Drains nodes, and keeps their Node objects in line with the plan. */
-export function nodesFeature(context: Context, volumes?: VolumesFeature): NodesFeature {
-  const init = { ...context, nodes: context.kubernetes.nodes, evacuate: volumes?.evacuate }
+export function nodesFeature(
+  context: Context,
+  volumes?: VolumesFeature,
+  board?: OperationBoard,
+): NodesFeature {
+  const init = { ...context, nodes: context.kubernetes.nodes, evacuate: volumes?.evacuate, board }
   const [own, reconciler, demotions] = [new OwnNode(init), new NodeReconciler(init), new Demotions(init)]
   // A pass makes requests for each of hundreds of nodes or pods.
   const pace = { ...kubernetesPace, hangsAfterMs: 3_600_000 }

@@ -1,9 +1,11 @@
+import type { OperationItem } from '../../../api/site-resources.ts'
 import type { LocalAnswer } from '../../../core/effect.ts'
 import { mayLeave } from '../../../core/node/departure.ts'
 import type { NodeView } from '../../../core/node.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import type { KubeNodes } from '../../../core/ports.ts'
 import type { Agent } from '../../agent.ts'
+import type { OperationBoard } from '../../operations/board.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { Drain } from './drain.ts'
 import type { VolumesFeature } from '../volumes/index.ts'
@@ -16,6 +18,7 @@ export interface OwnNodeInit extends Uses<'logger' | 'now'> {
   readonly nodes: KubeNodes
   readonly agent: Pick<Agent, 'view' | 'request'>
   readonly evacuate?: VolumesFeature['evacuate'] | undefined
+  readonly board?: OperationBoard | undefined
 }
 
 /** What a drain waits for, or how it ended. */
@@ -41,6 +44,8 @@ export class OwnNode {
   #purpose: 'leaving' | 'restart' = 'restart'
   #askedAt = 0
   #limitMs = 0
+  /** Set until no other operation holds up the drain. */
+  #waiting: { readonly since: number; message?: string } | undefined
   #stranded: readonly string[] | undefined
   /** The node may still be cordoned, by this agent or by one before it. */
   #mayBeCordoned = true
@@ -54,6 +59,21 @@ export class OwnNode {
     return this.#drain && (!this.#drain.isOver || this.#evacuation)
       ? { startedAt: this.#drain.startedAt, message: this.#message() }
       : undefined
+  }
+
+  get operations(): readonly OperationItem[] {
+    if (!this.#isLeaving()) return []
+    const name = nameIfReady(this.#init.agent.view())
+    return [
+      {
+        kind: 'leave',
+        title: `the departure of ${name ?? 'this node'}`,
+        phase: this.#waiting ? 'waiting' : 'draining',
+        nodes: name ? [name] : [],
+        namespaces: [],
+        message: this.#message(),
+      },
+    ]
   }
 
   /** Once the node has left: a warning for each volume that stayed. Undefined if this agent has not checked. */
@@ -75,15 +95,16 @@ export class OwnNode {
   }
 
   /** Drains the node for a reboot. The caller repeats the call until it reboots. */
-  restart(limitMs: number): DrainProgress {
+  restart(limitMs: number, { hasWaited = false }: { readonly hasWaited?: boolean } = {}): DrainProgress {
     this.#askedAt = this.#init.now()
     const { own } = this.#init.agent.view()
     const nothing = { isOver: true, message: 'k3s is not ready on this node, so there is nothing to drain.' }
     if (this.#evacuation) return { isOver: false, message: this.#message() }
+    if (this.#drain === undefined) this.#waiting = hasWaited ? undefined : { since: this.#askedAt }
     if (own.left || (this.#drain === undefined && !this.#beginDrain('restart', limitMs))) return nothing
     const { isOver, message } = this.#drain ?? nothing
     // A node that is leaving must finish leaving before it reboots.
-    return { isOver: isOver && this.#purpose === 'restart', message }
+    return { isOver: isOver && this.#purpose === 'restart', message: this.#waiting?.message ?? message }
   }
 
   /** Cancels the drain so that the node is uncordoned. With `purpose`, only a drain for that purpose is cancelled. */
@@ -92,6 +113,7 @@ export class OwnNode {
     this.#evacuation?.cancel()
     this.#evacuation = undefined
     this.#stranded = undefined
+    this.#waiting = undefined
     this.#drain = undefined
   }
 
@@ -101,6 +123,7 @@ export class OwnNode {
     if (drain === undefined && evacuation === undefined) return this.#uncordon()
     if (this.#purpose === 'restart' && this.#init.now() - this.#askedAt > restartHoldMs) return this.stay()
     if (evacuation?.phase === 'busy') return
+    if (drain && this.#init.board && ((await this.#isHeldUp()) || this.#drain !== drain)) return
     // The cordon keeps the volumes of other nodes away.
     await drain?.step(evacuation?.phase === 'new' ? 'cordon' : 'drain')
     // The drain may have been cancelled in the meantime.
@@ -119,7 +142,27 @@ export class OwnNode {
     this.#drain = this.#evacuation = undefined
   }
 
+  async #isHeldUp(): Promise<boolean> {
+    const { board, now } = this.#init
+    const waiting = this.#waiting
+    if (waiting === undefined) return false
+    const blocker = await board?.blockerOf(
+      { kind: this.#purpose === 'leaving' ? 'leave' : 'reboot' },
+      now() - waiting.since,
+    )
+    if (this.#waiting !== waiting) return true
+    if (blocker) {
+      waiting.message = `Waiting for ${blocker.title}.`
+      return true
+    }
+    this.#waiting = undefined
+    // The wait does not count against the drain.
+    if (waiting.message) this.#beginDrain(this.#purpose, this.#limitMs)
+    return false
+  }
+
   #message(): string {
+    if (this.#waiting?.message) return this.#waiting.message
     const { phase = 'over', message = '' } = this.#evacuation ?? {}
     return phase === 'new' || phase === 'busy' ? message : (this.#drain?.message ?? message)
   }
@@ -134,7 +177,7 @@ export class OwnNode {
     const volumes = this.#init.evacuate?.(limitMs)
     this.#evacuation = volumes && new Evacuation(volumes)
     this.#purpose = 'leaving'
-    this.#limitMs = limitMs
+    this.#waiting = { since: this.#init.now() }
     return this.#beginDrain('leaving', limitMs) || volumes !== undefined
   }
 
@@ -145,6 +188,7 @@ export class OwnNode {
     if (name === undefined) return false
     this.#drain = new Drain({ nodes, name, reason: purpose, limitMs, now })
     this.#purpose = purpose
+    this.#limitMs = limitMs
     this.#mayBeCordoned = true
     return true
   }

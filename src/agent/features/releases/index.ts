@@ -24,7 +24,7 @@ type Paths = 'rollout' | 'releases' | 'site-config' | 'image-keys' | 'registry-i
 /** This node's part in rollouts: it receives releases, follows the site's channel, and reboots when it has the lease. */
 export async function releasesFeature(
   context: Context,
-  others: Pick<ReleaseControllerInit, 'node' | 'pods' | 'changingApp'> & {
+  others: Pick<ReleaseControllerInit, 'node' | 'pods' | 'board'> & {
     readonly backups: BackupController
   },
 ): Promise<Serving<Paths> & { readonly system: ReleaseController; readonly intake: Intake }> {

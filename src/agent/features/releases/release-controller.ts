@@ -11,6 +11,7 @@ import type {
 } from '../../../core/ports.ts'
 import { errorText, messageOf, MusterError } from '../../../errors/index.ts'
 import { backoffMs } from '../../../system/backoff.ts'
+import type { OperationBoard } from '../../operations/board.ts'
 import { type Controller, type NextPass, type Pass, Wakeup } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { drainMsDefault } from '../nodes/drain.ts'
@@ -49,9 +50,6 @@ const drainMsMax: number = drainMsDefault + 60_000
 /** How long a reboot waits for a backup. A cluster that cannot take one may need this very rollout. */
 const backupWaitMsMax: number = 5 * 60_000
 
-/** The same for a change of an application. */
-const appWaitMsMax: number = 2 * 3_600_000
-
 export interface ReleaseControllerInit
   extends Pick<ChunkFetcherInit, 'origin'>, Uses<'logger' | 'time' | 'signal' | 'run' | 'chunks'> {
   readonly installations: Installations & HoldsImageSets
@@ -61,8 +59,7 @@ export interface ReleaseControllerInit
   readonly distribution?: Pick<Distribution, 'handOver'>
   readonly backups?: { readonly isRolloutWaiting: boolean }
   readonly pods?: Pick<PodHealth, 'watch'>
-  /** The application that is between two versions. */
-  readonly changingApp?: () => string | undefined
+  readonly board?: OperationBoard
 }
 
 /**
@@ -268,7 +265,7 @@ export class ReleaseController implements MachineSystem, Controller {
       const { isOver, message } =
         installations.keepsPods === true
           ? { isOver: true, message: 'Pods keep running.' }
-          : node.restart(drainMsDefault)
+          : node.restart(drainMsDefault, { hasWaited: true })
       if (!isOver && time.now() < drainUntil) {
         await pass.pause(drainPauseMs)
         continue
@@ -312,11 +309,12 @@ export class ReleaseController implements MachineSystem, Controller {
 
   /** Keeps the lease meanwhile, so that the rollout stops here. */
   async #awaitPods(isRequested: () => boolean, pass: Pass): Promise<void> {
-    const { time, changingApp } = this.#init
-    const appUntil = time.now() + appWaitMsMax
+    const { time, board } = this.#init
+    const since = time.now()
     while (isRequested()) {
-      const app = time.now() < appUntil ? changingApp?.() : undefined
-      const failure = this.#podFailure?.() ?? (app && `the application ${app} is being changed`)
+      const blocker = await board?.blockerOf({ kind: 'reboot' }, time.now() - since)
+      if (!isRequested()) return
+      const failure = this.#podFailure?.() ?? (blocker && `waiting for ${blocker.title}`)
       this.#setStatus({ state: 'ready', detail: failure === undefined ? '' : `postponed: ${failure}` })
       if (failure === undefined) return
       await pass.pause(podsRetryMs)

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { apiVersion } from '../../../api/resources.ts'
-import type { VolumeItem, VolumeList } from '../../../api/site-resources.ts'
+import type { OperationItem, VolumeItem, VolumeList } from '../../../api/site-resources.ts'
 import type { VolumeBackup, VolumeEvent } from '../../../api/volume-resources.ts'
 import { accessOf } from '../../../core/model/access.ts'
 import { levelOf } from '../../../core/model/level.ts'
@@ -16,6 +16,7 @@ import type { Context, Serving } from '../../runtime/feature.ts'
 import { volumesAvailable, volumesProtected } from './condition.ts'
 import { VolumeInventory } from './inventory.ts'
 import type { Protection } from './protection/index.ts'
+import type { Parts } from './protection/parts.ts'
 import { type Evacuator, failure, type Fault, faultOf, type Work } from './work.ts'
 
 /** Clusters that were bootstrapped at this level back up their volumes by default. */
@@ -28,8 +29,8 @@ export interface VolumesFeature extends Serving<'volumes'> {
   readonly items: () => readonly VolumeItem[]
   /** For one attempt to leave. Undefined if this node neither saves nor moves any volume. */
   readonly evacuate: (drainMs: number) => Evacuator | undefined
-  /** Describes the move or restore that is under way in these namespaces. Throws ERR_NOT_READY. */
-  readonly operationIn: (namespaces: readonly string[]) => Promise<string | undefined>
+  /** The move or restore that is under way. Throws if no server can tell. */
+  readonly operations: () => Promise<readonly OperationItem[]>
   /** Backs up the volumes of a namespace now, and waits. Empty if the site backs up none. Throws ERR_VOLUME. */
   readonly backUpNamespace: (
     namespace: string,
@@ -39,7 +40,7 @@ export interface VolumesFeature extends Serving<'volumes'> {
 }
 
 /** Knows the local volumes. The code that saves and moves them is loaded once there are any. */
-export function volumesFeature(context: Context, changingApp: () => string | undefined): VolumesFeature {
+export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | 'audit'>): VolumesFeature {
   const { root, config, kubernetes, time, view } = context
   const cache = new JsonCache<readonly LocalVolume[]>(join(root, config.stateDirectory, 'volumes.json'))
   const inventory = new VolumeInventory({ ...context, volumes: kubernetes.volumes, cache })
@@ -49,7 +50,7 @@ export function volumesFeature(context: Context, changingApp: () => string | und
     const blocker = blockerOf(context)
     if (blocker) throw failure(blocker.detail, blocker.remedy)
     loading ??= import('./protection/index.ts').then(({ startProtection }) =>
-      startProtection({ ...context, changingApp }, inventory),
+      startProtection({ ...context, ...shared }, inventory),
     )
     loading.catch(() => (loading = undefined))
     return (loaded = await loading)
@@ -118,7 +119,7 @@ export function volumesFeature(context: Context, changingApp: () => string | und
         finish: async (work) => (await open()).finish(work),
       }
     },
-    operationIn: async (namespaces) => (isUsed() ? (await load()).operationIn(namespaces) : undefined),
+    operations: async () => (isUsed() || loaded ? (await load()).operations() : []),
     backUpNamespace: async (namespace, signal, report = () => undefined) => {
       if (!blockerOf(context)) await inventory.current()
       return isUsed() ? (await load()).backUp({ namespace }, { signal, report }).catch(explain) : []

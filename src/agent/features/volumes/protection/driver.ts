@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { nowhere } from '../../../../core/model/volumes.ts'
 import { hasCode } from '../../../../errors/index.ts'
+import { awaitTurn } from '../../../operations/turn.ts'
 import { failure, type Fault, faultOf, watched, type Work } from '../work.ts'
 import { requireCatalog } from './catalog.ts'
 import { describe, type Item, type Journal, type Operation } from './journal.ts'
@@ -122,18 +123,8 @@ export class Driver {
         )
       else if (source !== 'disk') await this.#stage(operation, item, source, true, work)
     }
-    await this.#awaitApplication(work)
+    await awaitTurn(this.#parts, { kind: 'switch' }, work)
     await this.#awaitBudgets(operation, work)
-  }
-
-  /** Ending its pods would fail a good release. A later change of these volumes' application waits in turn. */
-  async #awaitApplication({ signal, report }: Work): Promise<void> {
-    const { changingApp, time } = this.#parts
-    while (changingApp() !== undefined) {
-      report(`waiting for the change of the application ${changingApp()}`)
-      await time.sleep(podsPollMs, signal)
-      signal.throwIfAborted()
-    }
   }
 
   /** Like a drain, it goes on when the time is over. */

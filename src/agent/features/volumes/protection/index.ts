@@ -1,6 +1,5 @@
-import { dirname } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import type { VolumeItem } from '../../../../api/site-resources.ts'
+import type { OperationItem, VolumeItem } from '../../../../api/site-resources.ts'
 import type { VolumeBackup, VolumeSelection } from '../../../../api/volume-resources.ts'
 import { volumeDefaults } from '../../../../config/backup.ts'
 import { policyOf } from '../../../../core/backups/volume-policy.ts'
@@ -14,7 +13,7 @@ import { requireCatalog } from './catalog.ts'
 import { Copies } from './copies.ts'
 import { Departure } from './departure.ts'
 import { Directories } from './directories.ts'
-import { describe, Journal } from './journal.ts'
+import { Journal } from './journal.ts'
 import { localSteps } from './local-steps.ts'
 import { type Messages, type Report, schemas, selectionSchema } from './messages.ts'
 import { Operations } from './operations.ts'
@@ -37,7 +36,7 @@ const serverMs = 120_000
 
 /** Loads this node's repositories, and starts the controllers. */
 export async function startProtection(
-  context: Context & Pick<Parts, 'changingApp'>,
+  context: Context & Pick<Parts, 'board' | 'audit'>,
   inventory: Inventory,
 ): Promise<Protection> {
   const ports = await context.openVolumes!()
@@ -99,6 +98,7 @@ export class Protection {
       backUp: ({ volumes }, work) => schedule.request(volumes, work),
       propose: (intent, work) => operations.propose(intent, work),
       command: (signed, work) => operations.command(signed, work).then(none),
+      running: () => new Journal(parts.objects).running(),
       follow: ({ id }, work) => operations.follow(id, work).then(none),
       evacuate: (body, work, from) => operations.evacuate(body, from, work).then(none),
     }
@@ -151,12 +151,16 @@ export class Protection {
       : items
   }
 
-  async operationIn(namespaces: readonly string[]): Promise<string | undefined> {
-    const operation = await new Journal(this.#parts.objects).read()
-    if (operation === undefined || operation.phase === 'done') return undefined
-    return operation.items.some(({ claim }) => namespaces.includes(dirname(claim)))
-      ? describe(operation)
-      : undefined
+  /** Only a server can read the journal. */
+  async operations(): Promise<readonly OperationItem[]> {
+    const { peers, signal } = this.#parts
+    const servers =
+      peers.own?.isServer && !peers.own.isWitness
+        ? [peers.own]
+        : peers.all.filter((one) => one.isServer && one.isConnected && !one.isWitness)
+    return Promise.any(
+      servers.map(({ id }) => peers.ask(id, 'running', null, { signal, report: () => undefined })),
+    )
   }
 
   /** Asks all reachable nodes. */

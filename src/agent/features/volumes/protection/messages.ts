@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import type { OperationItem } from '../../../../api/site-resources.ts'
 import type {
   SignedVolumeCommand,
   VolumeCommand,
@@ -60,6 +61,7 @@ export interface Messages {
   propose: [VolumeIntent, VolumeProposal]
   command: [SignedVolumeCommand, null]
   follow: [{ id: string }, null]
+  running: [null, readonly OperationItem[]]
   /** Moves a volume off the node that asks. Without a claim, it waits for those on their way there. */
   evacuate: [{ claim?: string | undefined; drainMs: number }, null]
 }
@@ -158,6 +160,20 @@ export const schemas: {
   ],
   command: [z.object({ text, signer: text, signature: text.regex(/^[0-9a-f]{128}$/) }), none],
   follow: [z.object({ id }), none],
+  running: [
+    none,
+    z.array(
+      z.object({
+        kind: z.literal('volume'),
+        title: text,
+        phase: text,
+        nodes: z.array(text),
+        namespaces: z.array(text),
+        message: text.optional(),
+        signer: text.optional(),
+      }),
+    ),
+  ],
   evacuate: [z.object({ claim: claim.optional(), drainMs: z.number() }), none],
 }
 

@@ -9,13 +9,15 @@ import type {
 import { wrapFileKey } from '../../../../components/volumes.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { parseJson } from '../../../../core/model/json.ts'
+import { directoryOf } from '../../../../core/model/volumes.ts'
 import { hasCode } from '../../../../errors/index.ts'
 import { sha256 } from '../../../../system/sha256.ts'
+import { awaitTurn } from '../../../operations/turn.ts'
 import { type Controller, type NextPass, Wakeup } from '../../../runtime/controller.ts'
 import { failure, faultOf, type Work } from '../work.ts'
 import { pathAt } from './directories.ts'
 import { Driver, stuckMs } from './driver.ts'
-import { describe, Journal, type Operation } from './journal.ts'
+import { describe, Journal, nodesOf, type Operation } from './journal.ts'
 import { commandSchema, type Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { type Plan, plan, type PlanRequest } from './planner.ts'
@@ -76,14 +78,15 @@ export class Operations implements Controller {
   }
 
   async command({ text, signer, signature }: SignedVolumeCommand, work: Work): Promise<void> {
-    const { peers, crypto } = this.#parts
+    const { peers, crypto, audit } = this.#parts
     if (
       !peers.operators.includes(signer) ||
       !crypto.verifyOperator(signer, 'muster/volume-command/1', { text }, Buffer.from(signature, 'hex'))
     )
       throw failure('the request is not signed by an operator key', 'See `muster access`.')
     const command = commandSchema.parse(parseJson(text))
-    if (command.kind === 'start') return this.#start(command, work)
+    audit({ kind: 'volume', wish: wishOf(command), signer, signature })
+    if (command.kind === 'start') return this.#start(command, signer, work)
     if (command.kind === 'discard') return this.#discard(command, work)
     await this.#journal.update((current) => {
       if (current?.id !== command.id || current.phase === 'commit' || current.phase === 'done')
@@ -126,7 +129,7 @@ export class Operations implements Controller {
       )
         claims.push(other)
     const request = { intent: { action: 'move', claims }, id: newId(), isLeaving: true, drainMs } as const
-    const found = await this.#plan(request, work)
+    const found = await this.#planInTurn(request, work)
     if (!found?.items.every((item) => item.source === 'live' && item.from?.id === from))
       throw failure(`the data of ${claim} is not on that node`)
     try {
@@ -139,21 +142,25 @@ export class Operations implements Controller {
     await this.follow(request.id, work)
   }
 
-  async #start(command: Extract<VolumeCommand, { kind: 'start' }>, work: Work): Promise<void> {
+  async #start(
+    command: Extract<VolumeCommand, { kind: 'start' }>,
+    signer: string,
+    work: Work,
+  ): Promise<void> {
     const last = await this.#read(work)
     if (last?.id === command.id) return
     if (last && last.phase !== 'done') throw busy(last)
-    const found = await this.#plan(command, work)
+    const found = await this.#planInTurn(command, work)
     if (found === undefined || this.#digest(found, last) !== command.digest)
       throw failure(
         'the volumes or their backups have changed since the request was signed',
         'Run the command again.',
       )
-    await this.#begin(command, found, last, work)
+    await this.#begin({ ...command, signer }, found, last, work)
   }
 
   async #begin(
-    request: PlanRequest & Pick<Operation, 'passwords' | 'drainMs'>,
+    request: PlanRequest & Pick<Operation, 'passwords' | 'drainMs' | 'signer'>,
     { to, items }: Plan,
     last: Operation | undefined,
     work: Work,
@@ -164,6 +171,8 @@ export class Operations implements Controller {
       intent: { credentials, ...intent },
     } = request
     const operation: Operation = {
+      format: 1,
+      signer: request.signer,
       id,
       history: this.#parts.peers.history,
       intent,
@@ -244,6 +253,14 @@ export class Operations implements Controller {
     return sha256(JSON.stringify([this.#parts.peers.history, last?.id, found?.to.id, items, signers]))
   }
 
+  async #planInTurn(request: PlanRequest, work: Work): Promise<Plan | undefined> {
+    const found = await this.#plan(request, work)
+    if (found === undefined) return undefined
+    // A node that leaves postpones its own reboot.
+    const nodes = request.isLeaving ? [found.to.name] : nodesOf(found)
+    return (await awaitTurn(this.#parts, { kind: 'volume', nodes }, work)) ? this.#plan(request, work) : found
+  }
+
   #plan(request: PlanRequest, work: Work): Promise<Plan | undefined> {
     return this.#patiently(work, async () =>
       plan(this.#parts, await this.#surveyor.take(patientAttempts), request, work),
@@ -308,6 +325,13 @@ function isRepeated(
     (at ?? intent.at) === intent.at &&
     (to ?? name) === name
   )
+}
+
+function wishOf(command: VolumeCommand): string {
+  if (command.kind === 'cancel') return 'cancel the move or restore of a volume'
+  if (command.kind === 'discard')
+    return `discard the data of ${directoryOf(command.path).claim} that ${command.node} has set aside`
+  return `${command.intent.action} the volume ${command.intent.claims.join(', ')}`
 }
 
 function newId(): string {

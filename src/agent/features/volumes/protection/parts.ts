@@ -1,6 +1,8 @@
 import type { VolumePorts } from '../../../../components/volumes.ts'
 import type { VolumeSettings } from '../../../../config/backup.ts'
 import type { LocalVolume } from '../../../../core/model/volumes.ts'
+import type { Audit } from '../../../operations/audit.ts'
+import type { OperationBoard } from '../../../operations/board.ts'
 import type { Uses } from '../../../runtime/feature.ts'
 import type { Locks } from '../work.ts'
 import type { Directories } from './directories.ts'
@@ -26,6 +28,6 @@ export interface Parts
   /** By the name of a volume: for its directories, and for all of its repositories. */
   readonly locks: Locks
   readonly precedence: Precedence
-  /** The application that is between two versions. */
-  readonly changingApp: () => string | undefined
+  readonly board: OperationBoard
+  readonly audit: Audit
 }
