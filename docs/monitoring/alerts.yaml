@@ -83,6 +83,22 @@ groups:
         annotations:
           summary: Backups are missing, fail, or have too few copies.
           description: See `BackedUp` in `muster get conditions`.
+      - alert: MusterVolumesUnprotected
+        expr: max by (job) (muster_condition{type="VolumesProtected",status="false"} == 1)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A volume has no recent backup outside its node, or its disk is filling up.
+          description: Run `muster volume list`.
+      - alert: MusterVolumesUnavailable
+        expr: max by (job) (muster_condition{type="VolumesAvailable",status="false"} == 1)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: A volume has lost its node, its data or its claim.
+          description: See `VolumesAvailable` in `muster get conditions`.
       - alert: MusterCertificateExpiring
         expr: muster_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h
@@ -115,3 +131,11 @@ groups:
         annotations:
           summary: A machine is waiting to be admitted.
           description: Run `muster access`, and compare the fingerprint.
+      - alert: MusterConditionFalse
+        expr: max by (job, type) (muster_condition{type!="EtcdQuorum",type!="StateWritable",type!="K3sDiskSpace",type!="BackedUp",type!="VolumesProtected",type!="VolumesAvailable",status="false"} == 1)
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The condition in the label `type` has been false for an hour.
+          description: Run `muster status --all`, and `muster why` on the node that it names.

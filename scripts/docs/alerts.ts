@@ -13,8 +13,7 @@ export interface Alert {
 
 const isFalse = (type: string): string => `muster_condition{type="${type}",status="false"} == 1`
 
-/** test/agent/metrics/alerts.system.ts has a fault for each. */
-export const alerts: readonly Alert[] = [
+const specific: readonly Alert[] = [
   {
     alert: 'MusterAgentDown',
     expr: 'up{job="muster"} == 0',
@@ -96,6 +95,22 @@ export const alerts: readonly Alert[] = [
     action: 'See `BackedUp` in `muster get conditions`.',
   },
   {
+    alert: 'MusterVolumesUnprotected',
+    expr: `max by (job) (${isFalse('VolumesProtected')})`,
+    for: '15m',
+    severity: 'warning',
+    summary: 'A volume has no recent backup outside its node, or its disk is filling up.',
+    action: 'Run `muster volume list`.',
+  },
+  {
+    alert: 'MusterVolumesUnavailable',
+    expr: `max by (job) (${isFalse('VolumesAvailable')})`,
+    for: '5m',
+    severity: 'critical',
+    summary: 'A volume has lost its node, its data or its claim.',
+    action: 'See `VolumesAvailable` in `muster get conditions`.',
+  },
+  {
     alert: 'MusterCertificateExpiring',
     expr: 'muster_certificate_expiry_timestamp_seconds - time() < 14 * 86400',
     for: '1h',
@@ -126,6 +141,21 @@ export const alerts: readonly Alert[] = [
     severity: 'info',
     summary: 'A machine is waiting to be admitted.',
     action: 'Run `muster access`, and compare the fingerprint.',
+  },
+]
+
+const named = specific.flatMap(({ expr }) => /type="(\w+)"/.exec(expr)?.[1] ?? [])
+
+/** The last covers every condition without a rule of its own. test/agent/metrics/alerts.system.ts has a fault for each. */
+export const alerts: readonly Alert[] = [
+  ...specific,
+  {
+    alert: 'MusterConditionFalse',
+    expr: `max by (job, type) (muster_condition{${named.map((type) => `type!="${type}",`).join('')}status="false"} == 1)`,
+    for: '1h',
+    severity: 'warning',
+    summary: 'The condition in the label `type` has been false for an hour.',
+    action: 'Run `muster status --all`, and `muster why` on the node that it names.',
   },
 ]
 

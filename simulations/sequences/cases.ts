@@ -156,6 +156,21 @@ export const cases: readonly Sequence[] = [
     'a repository is damaged',
     'a node that knows a password is banned',
   ),
+  fixed('volume-reset-erases-the-only-copy', { nodes: 2, hasShop: true }, 'a reset meets a full disk'),
+  fixed(
+    'volume-wrong-clocks',
+    { nodes: 1, hasShop: true },
+    ...['was ahead', 'is behind'].map((clock): Step => ({
+      run: 'volume restore, after a wrong clock',
+      choices: { clock },
+    })),
+    'volume verify',
+  ),
+  fixed(
+    'volume-move-meets-a-rollout',
+    { nodes: 2, hasShop: true },
+    { run: 'volume move, with another command', choices: { ...noFlags, phase: 'stop', other: 'upgrade' } },
+  ),
   fixed('volume-schedule', { nodes: 1, hasShop: true }, 'an hour passes'),
   fixed(
     'volume-disasters',

@@ -56,7 +56,10 @@ import type {
   SignedVolumeCommand,
   VolumeBackup,
   VolumeBackupList,
+  VolumeCheck,
+  VolumeCheckRequest,
   VolumeEvent,
+  VolumeHoldingList,
   VolumeIntent,
   VolumeProposal,
   VolumeQuery,
@@ -124,6 +127,10 @@ export interface Routes {
   'GET /v1/volumes/backups': Call<VolumeBackupList>
   /** Backs up volumes now, and waits for the copies. */
   'POST /v1/volumes/backups': Stream<VolumeEvent<readonly VolumeBackup[]>, VolumeSelection>
+  /** The data of volumes on this node's disk, and whether other nodes have it. */
+  'GET /v1/volumes/holdings': Call<VolumeHoldingList>
+  /** Reads the off-site copies of volumes, and repairs them. */
+  'POST /v1/volumes/verify': Stream<VolumeEvent<readonly VolumeCheck[]>, VolumeCheckRequest>
   /** How a move or a restore would go. It changes nothing. */
   'POST /v1/volumes/proposal': Stream<VolumeEvent<VolumeProposal>, VolumeIntent>
   /** Starts or cancels one, or deletes data that is set aside. */

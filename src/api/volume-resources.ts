@@ -6,6 +6,8 @@ export interface VolumeBackup {
   readonly volume: string
   /** Seconds since 1970. It has everything that was written before. */
   readonly takenAt: number
+  /** Of two backups of one directory, the later has the higher number, even if a clock was wrong. */
+  readonly order?: number | undefined
   readonly bytes: number
   /** The node that took it. */
   readonly node: string
@@ -26,6 +28,35 @@ export interface VolumeBackupList extends Resource<'VolumeBackupList'> {
 export interface VolumeSelection {
   readonly claims?: readonly string[] | undefined
   readonly namespace?: string | undefined
+}
+
+/** Whose off-site copies to verify, and a key that may list and read the bucket. */
+export interface VolumeCheckRequest extends VolumeSelection {
+  readonly credentials?: VolumeIntent['credentials']
+}
+
+/** An off-site copy that was read completely, and is intact now. */
+export interface VolumeCheck {
+  readonly claim: string
+  /** `directory` or `s3`. */
+  readonly place: string
+  readonly files: number
+  /** How many of them were missing or damaged, and were uploaded again. */
+  readonly repaired: number
+}
+
+/** Data of a claim on one node's disk. */
+export interface VolumeHolding {
+  readonly claim: string
+  readonly kind: 'volume' | 'set-aside' | 'backups'
+  readonly path: string
+  /** `saved`: another node has the same data, or what became of it. `movable`: the node moves it when it leaves. */
+  readonly state: 'saved' | 'movable' | 'unsaved'
+}
+
+/** What a reset of this node would erase. */
+export interface VolumeHoldingList extends Resource<'VolumeHoldingList'> {
+  readonly items: readonly VolumeHolding[]
 }
 
 /** What an operator asks for. `recover` finds the current data of volumes after etcd was restored. */

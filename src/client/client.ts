@@ -27,7 +27,14 @@ import type {
   VolumeItem,
   VolumeList,
 } from '../api/site-resources.ts'
-import type { VolumeBackup, VolumeBackupList, VolumeSelection } from '../api/volume-resources.ts'
+import type {
+  VolumeBackup,
+  VolumeBackupList,
+  VolumeCheck,
+  VolumeCheckRequest,
+  VolumeHoldingList,
+  VolumeSelection,
+} from '../api/volume-resources.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError, usage } from '../errors/index.ts'
 import { agentThrough } from './connect/local-socket.ts'
@@ -491,6 +498,17 @@ export class MusterClient {
   async backUpVolumes(which: VolumeSelection, options?: RequestOptions): Promise<readonly VolumeBackup[]> {
     const { backUpVolumes } = await import('./volume-data.ts')
     return backUpVolumes(this.#session(options), which)
+  }
+
+  /** Reads the off-site copies of volumes, and repairs them. Rejects unless all are intact then. */
+  async verifyVolumes(which: VolumeCheckRequest, options?: RequestOptions): Promise<readonly VolumeCheck[]> {
+    const { verifyVolumes } = await import('./volume-data.ts')
+    return verifyVolumes(this.#session(options), which)
+  }
+
+  /** The data of volumes on this node's disk, and whether other nodes have it. */
+  volumeHoldings(options?: RequestOptions): Promise<VolumeHoldingList> {
+    return this.#session(options).call('GET /v1/volumes/holdings')
   }
 
   /** Moves volumes and their pods to another node. From a dead one, it needs `confirm`. */

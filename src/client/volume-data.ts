@@ -7,6 +7,8 @@ import type {
   VolumeBackup,
   VolumeBackupList,
   VolumeChange,
+  VolumeCheck,
+  VolumeCheckRequest,
   VolumeCommand,
   VolumeEvent,
   VolumeIntent,
@@ -48,7 +50,16 @@ export async function listVolumeBackups(session: Session, word?: string): Promis
   const list = await session.call('GET /v1/volumes/backups').catch(explain)
   if (word === undefined) return list
   const [wanted] = await claimsOf(session, [word])
-  return { ...list, items: list.items.filter(({ claim }) => claim === wanted) }
+  const own = await volumeOf(session, wanted)
+  return {
+    ...list,
+    items: list.items.filter(({ claim, volume }) => claim === wanted || volume === own?.name),
+  }
+}
+
+async function volumeOf(session: Session, wanted: string | undefined): Promise<VolumeItem | undefined> {
+  const { items } = await session.call('GET /v1/volumes')
+  return items.find(({ claim, state }) => claim === wanted && state !== 'set-aside' && state !== 'orphaned')
 }
 
 export async function backUpVolumes(
@@ -58,6 +69,16 @@ export async function backUpVolumes(
   return request(session, 'POST /v1/volumes/backups', {
     claims: await claimsOf(session, claims, namespace),
     namespace,
+  })
+}
+
+export async function verifyVolumes(
+  session: Session,
+  { claims = [], ...rest }: VolumeCheckRequest,
+): Promise<readonly VolumeCheck[]> {
+  return request(session, 'POST /v1/volumes/verify', {
+    ...rest,
+    claims: await claimsOf(session, claims, rest.namespace),
   })
 }
 
@@ -258,9 +279,7 @@ async function chooseBackup(
   { at, fromVolume }: VolumeOptions,
 ): Promise<VolumeBackup> {
   const { items } = await listVolumeBackups(session, word)
-  const own = (await session.call('GET /v1/volumes')).items.find(
-    ({ claim, state }) => claim === items[0]?.claim && state !== 'set-aside' && state !== 'orphaned',
-  )
+  const own = await volumeOf(session, (await claimsOf(session, [word]))[0])
   const lastOf = (name: string | undefined): VolumeBackup | undefined =>
     lastBackup(
       items.filter(({ volume }) => volume === (name ?? volume)),
@@ -281,6 +300,12 @@ export function resultText({ node, changes }: VolumeResult): string {
     .join('\n')
 }
 
+/** Clocks may differ by a minute. */
+export function ageText(seconds: number, suffix = ''): string {
+  const ms = Date.now() - seconds * 1_000
+  return ms < -60_000 ? 'in the future' : formatAge(Math.max(0, ms)) + suffix
+}
+
 export function dateText(seconds: number): string {
   return new Date(seconds * 1_000).toISOString().replace('.000', '')
 }
@@ -298,8 +323,8 @@ async function review(session: Session, { changes, to, toId }: VolumeProposal): 
         : `${claim} gets what ${to} reports as its current data (${directory.path}). Go on only if the volume was there.`
     if (backup === undefined) return `${claim} moves with all its data.`
     const { takenAt, bytes, node } = backup
-    const age = formatAge(Math.max(0, Date.now() - takenAt * 1_000))
-    return `${claim} gets the backup${backup.claim === claim ? '' : ` of ${backup.claim}`} that ${node} took at ${dateText(takenAt)} (${age} ago, ${bytesText(bytes)}). Later writes are not in it.`
+    const age = ageText(takenAt, ' ago')
+    return `${claim} gets the backup${backup.claim === claim ? '' : ` of ${backup.claim}`} that ${node} took at ${dateText(takenAt)} (${age}, ${bytesText(bytes)}). Later writes are not in it.`
   }
   const signers = changes.flatMap(({ signer }) => (signer ? signer.id + signerNotes[signer.state] : []))
   const silent = changes.find(({ isForced }) => isForced)?.from
@@ -402,7 +427,7 @@ function explain(error: unknown): never {
     explainOldAgent(error)
   } catch (cause) {
     throw hasCode(cause, 'ERR_BACKUP_UNSUPPORTED')
-      ? failed('this node runs muster 0.3.0 or older', 'Upgrade it first.')
+      ? failed('the muster on this node is too old for that', 'Upgrade it first.')
       : cause
   }
 }

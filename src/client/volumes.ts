@@ -62,7 +62,7 @@ function warnOf(session: Session, list: VolumeList, names: readonly (string | un
     )
 }
 
-export function backupNote({ backup }: VolumeItem): string {
+function backupNote({ backup }: VolumeItem): string {
   if (backup === undefined) return ''
   const age = formatAge(Math.max(0, Date.now() - backup.takenAt * 1_000))
   return `; its last backup is ${age} old, on ${backup.places.join(', ')}`

@@ -843,6 +843,11 @@ const catalogue = {
     hint: '{remedy} See docs/guides/volumes.md.',
     exitCode: 1,
   },
+  ERR_VOLUME_LOSS: {
+    message: 'This would erase data that no other node is known to have: {detail}.',
+    hint: 'Nothing was erased. While this node is in the cluster and its agent runs, save the data with `muster volume move`, or delete what is set aside with `muster volume discard`. To erase it anyway, add `--accept-loss {claims}`.',
+    exitCode: 1,
+  },
   ERR_BACKUP_FAILED: {
     message: 'No backup was taken: {detail}.',
     hint: 'Run `muster why` on a server. To save an earlier backup, which needs no quorum, see `muster backup list` and use `--id`.',

@@ -1,7 +1,16 @@
 // Proves, with real restic and a real freezer, that odd files come back exactly, and that pods thaw whatever happens.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync, statSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
@@ -30,7 +39,7 @@ const contentOf = (cwd: string): string =>
 
 async function take(parent?: string): Promise<string> {
   const result = await restic.snapshot([{ ...job, parent }], { signal })
-  return result === 'too-slow' ? '' : result[0]!.id
+  return typeof result === 'string' ? '' : result[0]!.id
 }
 
 beforeAll(async () => {
@@ -95,6 +104,46 @@ it('thaws at the limit, after an abort, and after the agent was killed', async (
   await untilFrozen(false)
   await restic.thaw()
   expect(sh('ls', init.scratch)).toBe('')
+})
+
+/** Runs a script in place of a program, which it finds in `$real`. */
+function standIn(program: string, script: string): void {
+  const [bin, path] = [mkdtempSync(join(top, 'bin-')), process.env['PATH']]
+  writeFileSync(join(bin, program), `#!/bin/sh\nreal=${sh(`command -v ${program}`)}${script}`, {
+    mode: 0o755,
+  })
+  process.env['PATH'] = `${bin}:${path}`
+  onTestFinished(() => void (process.env['PATH'] = path))
+}
+
+it('notices a writer that is not frozen, but takes an empty volume and odd dates', async () => {
+  const resting = { ...job, directory: mkdtempSync(join(top, 'quiet-')), mustRest: true }
+  expect(await restic.snapshot([resting], { signal })).toMatchObject([{ bytes: 0 }])
+  sh('touch -d 2200-01-01 future', resting.directory)
+  expect(await restic.snapshot([resting], { signal })).toMatchObject([{ bytes: 0 }])
+  standIn('restic', `$real "$@"; sleep 1.1; echo 2 >${resting.directory}/index`)
+  expect(await restic.snapshot([resting], { signal })).toBe('changed')
+})
+
+it.each([
+  ['no such file or directory', 2],
+  ['input/output error', 0],
+])('excuses only a file that has vanished: %s', async (cause, count) => {
+  standIn(
+    'restic',
+    `$real "$@"; echo '{"message_type":"error","error":{"message":"lstat tmp: ${cause}"}}' >&2; exit 3`,
+  )
+  expect(await restic.snapshot([job, job], { signal }).catch(() => [])).toHaveLength(count)
+})
+
+it('clones a volume exactly (with a plain copy, which every file system has)', async () => {
+  const clone = join(top, 'clone')
+  standIn('cp', 'exec $real "$@" --reflink=auto')
+  expect([await restic.canClone(top), await restic.flush(job.directory, 0)]).toEqual([true, true])
+  expect(
+    await restic.clone([{ ...job, clone, mustRest: true }], { signal, pause: { users: [], seconds: 600 } }),
+  ).toBe(true)
+  expect(contentOf(clone)).toBe(contentOf(job.directory))
 })
 
 it('prunes what is forgotten, and notices a damaged pack', async () => {

@@ -129,3 +129,27 @@ it('records an event for each further volume that is stranded', () => {
   })
   expect(texts).toEqual([expect.stringContaining('a on h2.'), expect.stringContaining('b on h2.')])
 })
+
+it('keeps no annotation of a claim in its backups that may hold a secret', async () => {
+  const annotations = {
+    'meta.helm.sh/release-name': 'shop',
+    'muster/backup-pre': 'dump -p secret',
+    'muster/backup-pause': '0s',
+    'kubectl.kubernetes.io/last-applied-configuration': 'secret',
+  }
+  const metadata = {
+    namespace: 'shop',
+    name: 'db',
+    annotations,
+    ownerReferences: [{ kind: 'Pod', controller: true }],
+  }
+  const ask: KubeApi['ask'] = async (_, request) => ({
+    status: 200,
+    body: { items: [request.path.endsWith('claims') ? { metadata } : local] },
+  })
+  const [volume] = (await new Volumes(layoutUnder(''), { ask }).list('server'))!
+  expect([volume?.shape?.annotations, volume?.isEphemeral]).toEqual([
+    { 'meta.helm.sh/release-name': 'shop' },
+    true,
+  ])
+})

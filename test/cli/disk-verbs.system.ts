@@ -17,6 +17,10 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { readTable, regionOf } from '../../src/os/install/read-table.ts'
+import { withDisk } from '../../src/os/install/survey-disks.ts'
+import { partitionNames } from '../../src/os/model/layout.ts'
+import { createInstaller } from '../../src/os/wiring/installer.ts'
 import { skipNote } from '../support/skip-note.ts'
 import type { FakeImage } from '../os/install/support/fake-image.ts'
 import { fakeImage } from '../os/install/support/fake-image.ts'
@@ -106,6 +110,18 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     expect(statSync(disk).mode & 0o777).toBe(0o600)
     expect(ran.stderr).toContain('muster install: [8/8] writing the partition table')
     expect(ran.stderr).toMatch(/done: version 1 on \S+, fingerprint [0-9a-f]{16}/)
+    const region = await withDisk(createInstaller(), disk, 'read', async (one) =>
+      regionOf((await readTable(one))!, partitionNames.persistent, one),
+    )
+    const folders = ['var', 'lib', 'rancher', 'k3s', 'storage', `pvc-${'a'.repeat(36)}_shop_db`]
+    spawnSync('debugfs', ['-w', '-f', '-', `${disk}?offset=${region?.offset}`], {
+      input: folders.map((name) => `mkdir ${name}\ncd ${name}\n`).join(''),
+    })
+    expect(await install(disk, '--force')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('--accept-loss shop/db'),
+    })
+    expect(await install(disk, '--force', '--accept-loss', 'shop/db')).toMatchObject({ code: 0 })
   }, 120_000)
 
   it('upgrade, show and roll back', async () => {

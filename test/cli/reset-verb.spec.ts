@@ -216,3 +216,33 @@ describe('before a restart', () => {
     })
   })
 })
+
+describe('the data of volumes', () => {
+  const name = `pvc-${'a'.repeat(36)}_shop_db`
+  const path = `/var/lib/rancher/k3s/storage/${name}`
+  const catalog = JSON.stringify({
+    text: JSON.stringify({ claim: 'shop/db', snapshots: [{ kind: 'scheduled' }] }),
+  })
+
+  it.each([
+    ['the volume', `${path}/rows`],
+    ['the volume', '/var/openebs/db/rows'],
+    ['the set-aside data of', `/var/lib/rancher/k3s/storage/.muster/aside/${name}/rows`],
+    ['the backups of', `/var/lib/rancher/muster/volumes/${'a'.repeat(32)}/catalog.json`],
+  ])('is erased only by name, also without an agent: %s shop/db', async (what, file) => {
+    const run = (claim: string) =>
+      muster(words('--level', 'data', '--force', '--accept-loss', claim), {
+        MUSTER_SOCKET: join(machine.root, 'no.sock'),
+      })
+    machine.file(
+      '/config/state/volumes.json',
+      JSON.stringify([{ claim: 'shop/db', path: '/var/openebs/db' }]),
+    )
+    machine.file(file, catalog)
+    expect([await run('shop/d'), ordered()]).toMatchObject([
+      { code: 1, stderr: expect.stringContaining(`: ${what} shop/db.`) },
+      undefined,
+    ])
+    expect([await run('shop/log,shop/db'), ordered()]).toMatchObject([{ code: 0 }, { level: 'data' }])
+  })
+})

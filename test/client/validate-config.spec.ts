@@ -82,6 +82,7 @@ it.each(
     [unit('What=/dev/sdb1 Where=/var/lib/rancher'), 'hides the images'],
     [`${file('/data/a', 'a')}runcmd: [mount /dev/sdb1 /data]`, 'hiding the file'],
     [manifest('hostPath: {path: /var/lib/postgresql}'), 'is in memory'],
+    [manifest('hostPath: {path: /var/lib/till-db}'), 'is in memory'],
     [manifest('nodePathMap: [{paths: ["/persist/a", "/b"]}]'), '/b is in memory'],
     [manifest('nodePathMap:\n- paths:\n  - /b'), '/b is in memory'],
     ['install: {source: "oci:registry.example.com/Shops/os:1"}', 'lowercase'],

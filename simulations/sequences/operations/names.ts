@@ -53,6 +53,10 @@ const volumeOperations = [
   'volume restore, to a new claim',
   'volume discard',
   'leave, with a volume',
+  'reset, with a volume',
+  'volume verify',
+  'volume restore, after a wrong clock',
+  'volume move, with another command',
 ] as const
 
 /** For a site with the shop. */
@@ -63,6 +67,7 @@ type VolumeFault =
   | 'moves are disturbed'
   | 'a repository is damaged'
   | 'an hour passes'
+  | 'a reset meets a full disk'
   | 'a node that knows a password is banned'
 
 export type OperationName =

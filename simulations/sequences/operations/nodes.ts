@@ -56,15 +56,21 @@ export const nodes = {
     await letIn(owner, on)
   },
 
-  async reset(owner: Owner) {
-    const on = await replaceable(owner)
+  async reset(owner: Owner, chosen?: Machine) {
+    const on = chosen ?? (await replaceable(owner))
     const { id } = on
     const line = 'reset --level factory'
     // It runs on the machine, where the node shows as departed until the command is repeated.
     const { exit } = await owner.suffer(line, on, { ...owner.step, losesPower: false })
     if (exit !== 0) {
       await owner.site.quietFor(10_000)
-      await owner.must(line, on)
+      const { exit: again, stderr } = await owner.suffer(line, on, {})
+      const advice = /--accept-loss [^`]+/.exec(stderr)?.[0]
+      if (again !== 0) {
+        // The owner gives up what a restore has replaced. The shop notices if that costs current data.
+        demand(advice !== undefined, 'succeeds', stderr)
+        await owner.must(`${line} ${advice}`, on)
+      }
     }
     await owner.expect([{ members: minus(owner.beliefs.members, id) }])
     owner.ledger.forget(on)

@@ -6,8 +6,11 @@ import { fullPaths } from '../sandbox/files.ts'
 import { Process, sleep } from '../sandbox/time.ts'
 import type { Machine } from '../site/machine.ts'
 import { claimsPath } from '../site/shop.ts'
+import { apps } from './apps.ts'
 import { dispensable, nodeThat, otherThan, switchOff, untilMissed } from './arrange.ts'
 import type { OperationName } from './names.ts'
+import { nodes } from './nodes.ts'
+import { settings } from './settings.ts'
 
 /** Waits until no move is under way, and the pod runs. Returns its node. The shop itself checks the data. */
 function shopRuns(owner: Owner): Promise<Machine> {
@@ -45,7 +48,7 @@ export async function keepingData(
   const shop = owner.site.shop!
   const { cut, full, isRepeated } = owner.step
   // A node leaves even if no disk has room for its volumes.
-  const mayStrand = losesMachine.includes(name) || (/^(leave|reset)$/.test(name) && full !== undefined)
+  const mayStrand = losesMachine.includes(name) || (/^(leave$|reset)/.test(name) && full !== undefined)
   const mayNeedHelp = /^(restore|recover)/.test(name) && Boolean(cut ?? full ?? isRepeated)
   if (mayStrand) await acceptLoss(owner)
   await operation(owner)
@@ -106,7 +109,66 @@ function atStep(owner: Owner, step: number, action: () => unknown): { hasFired: 
   return trap
 }
 
+/** What may come between the steps of a move, and leaves the data as it is. */
+const meanwhile = {
+  upgrade: (owner: Owner) => settings.upgrade(owner),
+  'config apply': (owner: Owner) => settings['config apply'](owner),
+  'app apply': (owner: Owner) => apps['app apply'](owner),
+  backup: (owner: Owner) => owner.suffer('volume backup', owner.pick(owner.nodes), {}),
+  verify: (owner: Owner) => owner.suffer('volume verify', owner.pick(owner.nodes), {}),
+  discard: (owner: Owner) =>
+    owner.suffer(`volume discard shop/db --yes ${owner.signed}`, owner.pick(owner.nodes), {}),
+}
+
 export const volumes = {
+  async 'volume move, with another command'(owner: Owner) {
+    const [shop, to, process] = [owner.site.shop!, await elsewhere(owner), Process.current]
+    const phase = owner.choose('phase', ['copy', 'stop', 'commit'])
+    const other = owner.choose('other', Object.keys(meanwhile) as (keyof typeof meanwhile)[])
+    await owner.expect([{}])
+    const reached = Promise.withResolvers<void>()
+    shop.onStep = () => void (shop.phase === phase && process.after(0, reached.resolve))
+    shop.stepMs = 8_000
+    const moved = owner.suffer(moving(owner, to), to, {})
+    await Promise.race([reached.promise, moved])
+    shop.onStep = () => undefined
+    await Promise.all([meanwhile[other](owner), moved.then(() => (shop.stepMs = 500))])
+    demand(
+      (await shopRuns(owner)) === to || owner.step.full !== undefined || owner.step.losesPower === true,
+      'data',
+      'the volume has not moved',
+    )
+  },
+
+  async 'volume restore, after a wrong clock'(owner: Owner) {
+    const home = await shopRuns(owner)
+    for (const days of owner.choose('clock', ['was ahead', 'is behind']) === 'was ahead' ? [2, 0] : [0, -2]) {
+      home.clockErrorMs = days * 86_400_000
+      await acceptLoss(owner)
+      home.clockErrorMs = 0
+      await sleep(2_000)
+    }
+    await insist(owner, `volume restore shop/db shop/log --yes ${owner.signed}`)
+  },
+
+  async 'volume verify'(owner: Owner) {
+    const output = await owner.must('volume backup shop/db -o wide', await shopRuns(owner))
+    const [pack = ''] = globSync(
+      `share/volumes/shop_db/${/shop\/db .* ([0-9a-f]{32}) /.exec(output)![1]}/data/*/*`,
+    ).toSorted()
+    const intact = readFileSync(pack, 'utf8')
+    writeFileSync(pack, 'x')
+    await insist(owner, 'volume verify shop/db')
+    demand(readFileSync(pack, 'utf8') === intact, 'backed up', 'the off-site copy is not repaired')
+  },
+
+  async 'reset, with a volume'(owner: Owner) {
+    const on = await nodeThat(owner, ({ isServer }) => !isServer)
+    await owner.must(moving(owner, on), on)
+    await shopRuns(owner)
+    await nodes.reset(owner, on)
+  },
+
   'volume backup': (owner: Owner) => insist(owner, 'volume backup shop/db'),
 
   async 'volume move'(owner: Owner) {
@@ -177,6 +239,32 @@ export const volumes = {
 }
 
 export const volumeFaults = {
+  async 'a reset meets a full disk'(owner: Owner) {
+    const on = await nodeThat(owner, ({ isServer }) => !isServer)
+    await owner.must(moving(owner, on), on)
+    await shopRuns(owner)
+    const events = await owner.must('events', otherThan(owner, on))
+    demand(
+      /Operator key \w+ signed a request to move the volume shop\/db/i.test(events),
+      'data',
+      'a move has no signer',
+    )
+    fullPaths.add(on.path('/var/lib/rancher'))
+    const { stderr } = await owner.suffer('reset --level data --force', on, {})
+    fullPaths.clear()
+    demand(
+      /ERR_VOLUME_LOSS/.test(stderr) && !existsSync(on.path('/config/reset.json')),
+      'data',
+      'a reset erases the only copy',
+    )
+    await owner.expect([{}])
+    await shopRuns(owner)
+    await owner.must('reset --level data', on)
+    demand((await shopRuns(owner)) !== on, 'data', 'the volume has not moved')
+    await on.boot()
+    await owner.expect([{}])
+  },
+
   async 'power cut at every step of a move'(owner: Owner) {
     for (let step = 1, hasFired = true; hasFired; step++) {
       const to = await elsewhere(owner)

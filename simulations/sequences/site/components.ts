@@ -105,7 +105,7 @@ export async function componentsOf(
   const lastBoot = stored.values.boot === undefined ? undefined : decodeTree(bootCodec, stored.values.boot)
   return {
     ...idle,
-    time: realTime,
+    time: { ...realTime, wallMs: () => realTime.wallMs() + machine.clockErrorMs },
     crypto,
     store,
     stored,

@@ -12,6 +12,7 @@ import { systemPaths } from '../../../src/os/model/layout.ts'
 import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import { type SiteConfig, siteConfigOfMachine } from '../../../src/os/site-config/site-config.ts'
 import type { Etcd, Snapshot } from '../../world/k3s-parts.ts'
+import { demand } from '../beliefs.ts'
 import { listeners } from '../sandbox/sockets.ts'
 import { Process, sleep } from '../sandbox/time.ts'
 import { type AppCluster, emptyCluster } from './apps.ts'
@@ -36,6 +37,7 @@ export class Machine {
   readonly slots = { running: '1.0.0', spare: '', next: '1.0.0' }
   birth: BirthRecord
   isOnTrial = false
+  clockErrorMs = 0
   readonly pinnedImages = new Map<string, string>()
   /** Its checksum is the edition of the site's file that this boot uses. */
   manifest = { checksum: '', isWithheld: false }
@@ -126,6 +128,11 @@ export class Machine {
   }
 
   rebootForRollout(): void {
+    demand(
+      this.site.shop?.phase !== 'stop' || this.site.clusterCount === 0,
+      'data',
+      `${this.name} reboots while a move has stopped the pod`,
+    )
     this.site.rolloutReboots.push(this)
     this.isOnTrial = true
     Process.current.after(100, () => void this.boot())

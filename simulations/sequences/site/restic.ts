@@ -33,7 +33,7 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
   const nothing = async (): Promise<void> => undefined
   const step = (): Promise<void> => {
     shop.onStep()
-    return sleep(500)
+    return sleep(shop.stepMs)
   }
   return {
     create: async ({ path, password }) => write(join(path, 'config'), sha256(password)),
@@ -66,6 +66,9 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
         : [],
     remove: async (path) => rmSync(path, { recursive: true, force: true }),
     markChanged: async () => true,
+    flush: async () => true,
+    canClone: async () => false,
+    clone: async () => false,
     sizeOf: async () => 1,
     prune: nothing,
     idle: nothing,

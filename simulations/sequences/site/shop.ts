@@ -28,6 +28,8 @@ export class Shop {
   accepted: readonly [from: number, to: number] | undefined
   running: { readonly on: Machine; readonly volumes: readonly LocalVolume[] } | undefined
   isFrozen = false
+  /** How long restic takes for one volume. */
+  stepMs = 500
   /** Called before and after each step of a backup or a move. */
   onStep: () => void = () => undefined
   readonly #site: Site
@@ -39,6 +41,11 @@ export class Shop {
 
   get volumes(): readonly LocalVolume[] {
     return this.#list(volumesPath).flatMap((one) => localVolumeOf(one) ?? [])
+  }
+
+  /** Of the last move or restore. */
+  get phase(): string {
+    return /phase\\":\\"(\w+)/.exec(JSON.stringify(this.objects))?.[1] ?? 'done'
   }
 
   async run(on: Machine): Promise<never> {

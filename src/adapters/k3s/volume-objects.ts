@@ -1,4 +1,4 @@
-import type { LocalVolume, VolumeShape } from '../../core/model/volumes.ts'
+import type { ClaimMarks, LocalVolume, VolumeShape } from '../../core/model/volumes.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { KubeAnswer, KubeApi, KubeRequest } from './kube-api.ts'
 import { hasFinished, isReady, type KubeObject, listAll, type Taint } from './kube-objects.ts'
@@ -98,12 +98,16 @@ export class VolumeObjects {
   }
 
   /** That of a volume which local-path deletes with its claim, like one of its own. */
-  newTemplate(volume: string, claim: string, { storageClass, capacity }: VolumeShape): PersistentVolume {
+  newTemplate(
+    volume: string,
+    claim: string,
+    { storageClass, capacity, accessModes = ['ReadWriteOnce'] }: VolumeShape,
+  ): PersistentVolume {
     const [namespace = '', name = ''] = claim.split('/')
     return {
       metadata: { name: volume, annotations: { 'pv.kubernetes.io/provisioned-by': 'rancher.io/local-path' } },
       spec: {
-        accessModes: ['ReadWriteOnce'],
+        accessModes,
         capacity: { storage: capacity },
         claimRef: { namespace, name },
         persistentVolumeReclaimPolicy: 'Delete',
@@ -165,11 +169,18 @@ export class VolumeObjects {
     return found && (found.metadata.deletionTimestamp === undefined ? (found.spec.volumeName ?? '') : '')
   }
 
-  async createClaim({ metadata, spec }: PersistentVolume, isDryRun = false): Promise<void> {
+  async createClaim(
+    { metadata, spec }: PersistentVolume,
+    marks: ClaimMarks = {},
+    isDryRun = false,
+  ): Promise<void> {
     const { claimRef, accessModes, storageClassName, capacity: requests } = spec
     const path = `/api/v1/namespaces/${claimRef?.namespace}/persistentvolumeclaims${isDryRun ? '?dryRun=All' : ''}`
     const wanted = { accessModes, storageClassName, resources: { requests }, volumeName: metadata.name }
-    await this.#ask({ path, method: 'POST', body: { metadata: { name: claimRef?.name }, spec: wanted } }, 409)
+    await this.#ask(
+      { path, method: 'POST', body: { metadata: { ...marks, name: claimRef?.name }, spec: wanted } },
+      409,
+    )
   }
 
   /** The pods in the namespaces of these claims. */

@@ -1,4 +1,5 @@
 import { basename, dirname, join } from 'node:path'
+import { marksOf } from '../../core/backups/claim-marks.ts'
 import { isObject, parseJson } from '../../core/model/json.ts'
 import { directoryOf, directoryPattern, type LocalVolume } from '../../core/model/volumes.ts'
 import { exists, namesIn } from '../../system/files.ts'
@@ -124,16 +125,22 @@ export class Volumes {
   async #annotated(volumes: readonly LocalVolume[]): Promise<readonly LocalVolume[] | undefined> {
     const answer = await this.#api.ask('server', { path: '/api/v1/persistentvolumeclaims' })
     const { items } = (answer?.body ?? {}) as { readonly items?: readonly KubeObject[] }
-    const claims = new Map(
-      items?.map(({ metadata: one }) => [`${one.namespace}/${one.name}`, one.annotations]),
-    )
+    const claims = new Map(items?.map(({ metadata: one }) => [`${one.namespace}/${one.name}`, one]))
     return (
       items &&
       volumes.map((volume) => {
-        const own = Object.entries(claims.get(volume.claim) ?? {}).filter(([key]) =>
+        const claim = claims.get(volume.claim)
+        const own = Object.entries(claim?.annotations ?? {}).filter(([key]) =>
           key.startsWith('muster/backup'),
         )
-        return own.length === 0 ? volume : { ...volume, annotations: Object.fromEntries(own) }
+        return {
+          ...volume,
+          ...(volume.shape && claim && { shape: { ...volume.shape, ...marksOf(claim) } }),
+          ...(claim?.ownerReferences?.some(({ kind, controller }) => kind === 'Pod' && controller) && {
+            isEphemeral: true,
+          }),
+          ...(own.length > 0 && { annotations: Object.fromEntries(own) }),
+        }
       })
     )
   }
@@ -156,7 +163,7 @@ export function localVolumeOf({
     .flatMap(({ values = [] }) => values)
   const [node, other] = new Set(nodes)
   if (node === undefined || other !== undefined) return undefined
-  const { claimRef, local, hostPath, storageClassName: storageClass = '', capacity } = spec
+  const { claimRef, local, hostPath, storageClassName: storageClass = '', capacity, accessModes } = spec
   const isProvisioned =
     claimRef !== undefined && directoryPattern.exec(basename(local?.path ?? ''))?.[1] === name
   return {
@@ -165,7 +172,7 @@ export function localVolumeOf({
     node,
     path: (local ?? hostPath)?.path ?? '',
     createdAt: Date.parse(creationTimestamp) / 1_000 || 0,
-    ...(isProvisioned && { shape: { storageClass, capacity: capacity?.storage ?? '' } }),
+    ...(isProvisioned && { shape: { storageClass, capacity: capacity?.storage ?? '', accessModes } }),
     ...(annotations?.[writersKey] && { writers: writersIn(annotations) }),
   }
 }

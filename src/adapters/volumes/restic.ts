@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { lstat, mkdir, mkdtempDisposable, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseJson } from '../../core/model/json.ts'
-import type { OpenRepository, VolumeTools } from '../../core/model/volumes.ts'
+import type { OpenRepository, SnapshotJob, VolumeTools } from '../../core/model/volumes.ts'
 import type { RunProgram } from '../../core/ports.ts'
 import { embeddedText } from '../../system/embedded-text.ts'
 import { namesIn, unlessMissing } from '../../system/files.ts'
@@ -16,12 +16,15 @@ const outputBytesMax = 4 * 1_024 * 1_024
 
 /** Minor versions: Debian 12 has the oldest that works. */
 const since = { supported: 14, sparse: 15, overwrite: 17 }
-const exitCodes = { incomplete: 3, killed: 137 }
+const exitCodes = { incomplete: 3, changed: 75, killed: 137 }
 
 /** The script keeps the limit of a pause. Its unit's limit must not come first, even after a slow start. */
 const startSeconds = 5
-/** While no pod is frozen, etcd and the pods come first. */
-const background = ['Nice=10', 'IOWeight=20', 'MemoryHigh=50%']
+/** While no pod is frozen, etcd and the pods come first. Only BFQ and io.cost heed the weight, and mq-deadline only the class. */
+const background = ['CPUWeight=20', 'IOWeight=20', 'MemoryHigh=50%']
+
+/** Not for what pods wait for, such as a restore: a busy disk can starve this class. */
+const idle = [...background, 'IOSchedulingClass=idle']
 
 type Result = Awaited<ReturnType<RunProgram>>
 
@@ -52,29 +55,11 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
   async snapshot(
     ...[jobs, { pause, isDraft, signal }]: Parameters<VolumeTools['snapshot']>
   ): ReturnType<VolumeTools['snapshot']> {
-    await using work = await this.#workDirectory()
-    const [program, groups] = [join(work.path, 'snapshot.sh'), join(work.path, 'cgroups')]
-    const { users = [], seconds = 0 } = pause ?? {}
-    await writeFile(program, script)
-    await writeFile(groups, users.map(({ cgroup }) => `${cgroup}\n`).join(''))
-    const command = ['sh', program, 'bounded', groups, String(seconds)]
-    for (const { repository, directory, parent } of jobs)
-      command.push(
-        repository.path,
-        await prepare(repository, work.path),
-        directory,
-        parent ? `--parent=${parent}` : '--force',
-      )
-    const limits = [
-      `RuntimeMaxSec=${seconds + startSeconds}`,
-      'TimeoutStopSec=2',
-      `ExecStopPost=/bin/sh ${program} thaw ${groups}`,
-    ]
-    await using ending = new AsyncDisposableStack()
-    if (pause) ending.defer(() => this.#thaw(work.path))
-    const result = await this.#runApart(command, signal, pause && ['CPUWeight=1000', ...limits])
+    const result = await this.#runScript(jobs, pause, signal)
+    if (result.exitCode === exitCodes.changed) return 'changed'
     if (pause && result.exitCode === exitCodes.killed) return 'too-slow'
-    if (!(isDraft && result.exitCode === exitCodes.incomplete)) outputOf('restic backup', result)
+    if (!(result.exitCode === exitCodes.incomplete && (isDraft || haveOnlyVanished(result))))
+      outputOf('restic backup', result)
     const summaries = linesOf<{ snapshot_id: string; total_bytes_processed: number }>(
       result.stdout,
       'summary',
@@ -87,6 +72,22 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
         return { id, bytes }
       }),
     )
+  }
+
+  async canClone(parent: string): Promise<boolean> {
+    try {
+      await mkdir(parent, { recursive: true, mode: 0o700 })
+      await using trial = await mkdtempDisposable(join(parent, 'trial-'))
+      const file = join(trial.path, 'file')
+      await writeFile(file, 'x')
+      return (await this.#init.run(['cp', '--reflink=always', file, `${file}.copy`])).exitCode === 0
+    } catch {
+      return false
+    }
+  }
+
+  async clone(...[jobs, { pause, signal }]: Parameters<VolumeTools['clone']>): Promise<boolean> {
+    return (await this.#runScript(jobs, pause, signal)).exitCode === 0
   }
 
   async restore(
@@ -117,11 +118,22 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
   }
 
   /** Setting the access time also sets the ctime, which restic compares. */
-  async markChanged(directory: string, second: number): Promise<boolean> {
-    const files = ['find', directory, '-type', 'f', '-newerct', `@${second}`]
-    return (
-      (await this.#init.run([...files, '-exec', 'touch', '-ach', '{}', '+'], { timeoutMs })).exitCode === 0
-    )
+  markChanged(directory: string, second: number): Promise<boolean> {
+    return this.#onWritten(directory, second, ['touch', '-ach'])
+  }
+
+  flush(directory: string, second: number): Promise<boolean> {
+    return this.#onWritten(directory, second, ['sync', '--data'])
+  }
+
+  /** A write sets both times. By the ctime alone, a marked file would be marked for ever. Files may vanish meanwhile. */
+  async #onWritten(directory: string, second: number, command: readonly string[]): Promise<boolean> {
+    const files = ['find', directory, '-type', 'f', '-newerct', `@${second}`, '-newermt', `@${second}`]
+    const result = await this.#init.run([...files, '-exec', ...command, '{}', '+'], {
+      timeoutMs,
+      environment: { LC_ALL: 'C' },
+    })
+    return result.exitCode === 0 || haveOnlyVanished(result)
   }
 
   async prune(repository: OpenRepository, spareBytes: number, signal: AbortSignal): Promise<void> {
@@ -150,6 +162,39 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
 
   async remove(path: string): Promise<void> {
     await this.#must(['rm', '-rf', '--one-file-system', '--', path])
+  }
+
+  async #runScript(
+    jobs: readonly (SnapshotJob & { readonly clone?: string })[],
+    pause: Parameters<VolumeTools['snapshot']>[1]['pause'],
+    signal: AbortSignal,
+  ): Promise<Result> {
+    await using work = await this.#workDirectory()
+    const [program, groups] = [join(work.path, 'snapshot.sh'), join(work.path, 'cgroups')]
+    const { users = [], seconds = 0 } = pause ?? {}
+    await writeFile(program, script)
+    await writeFile(groups, users.map(({ cgroup }) => `${cgroup}\n`).join(''))
+    const command = ['sh', program, 'bounded', groups, String(seconds)]
+    for (const { repository, directory, parent, clone, mustRest } of jobs)
+      command.push(
+        repository.path,
+        await prepare(repository, work.path),
+        directory,
+        clone ? `--clone=${clone}` : parent ? `--parent=${parent}` : '--force',
+        mustRest ? 'rest' : '-',
+      )
+    const limits = [
+      `RuntimeMaxSec=${seconds + startSeconds}`,
+      'TimeoutStopSec=2',
+      `ExecStopPost=/bin/sh ${program} thaw ${groups}`,
+    ]
+    await using ending = new AsyncDisposableStack()
+    if (pause) ending.defer(() => this.#thaw(work.path))
+    return await this.#runApart(
+      command,
+      signal,
+      pause ? ['CPUWeight=1000', ...limits] : jobs.some(({ mustRest }) => mustRest) ? background : idle,
+    )
   }
 
   /** restic would skip a changed file that has its old size and time. Returns whether all of those are gone. */
@@ -189,7 +234,11 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
       await prepare(repository, work.path),
       '--no-cache',
     ]
-    return await this.#runApart(['flock', `${repository.path}/.`, 'restic', ...flags, ...words], signal)
+    return await this.#runApart(
+      ['flock', `${repository.path}/.`, 'restic', ...flags, ...words],
+      signal,
+      words.includes('check') ? idle : background,
+    )
   }
 
   async #runApart(
@@ -257,6 +306,14 @@ async function removeBelow(top: string, path: string): Promise<boolean> {
     () => true,
     () => false,
   )
+}
+
+/** Whether every complaint is about a file that no longer exists. An older restic prints only the error's number. */
+function haveOnlyVanished({ stderr }: Result): boolean {
+  const lines = stderr
+    .split('\n')
+    .filter((line) => line !== '' && !line.includes('at least one source file could not be read'))
+  return lines.length > 0 && lines.every((line) => /no such file or directory|"Err":2\b/i.test(line))
 }
 
 function linesOf<Line>(output: string, type: string): readonly Line[] {

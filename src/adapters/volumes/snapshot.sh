@@ -1,10 +1,11 @@
 #!/bin/sh
 # Takes restic snapshots while pods are frozen. It needs no agent to thaw them.
 #
-#   snapshot.sh bounded CGROUPS SECONDS [REPOSITORY PASSWORD_FILE DIRECTORY FLAG]...
+#   snapshot.sh bounded CGROUPS SECONDS [REPOSITORY PASSWORD_FILE DIRECTORY FLAG REST]...
 #   snapshot.sh thaw CGROUPS
 #
-# CGROUPS is a file with one path in each line. With 0 seconds, there is no limit.
+# CGROUPS is a file with one path in each line. With 0 seconds, there is no limit. FLAG is one of restic, or
+# --clone=PATH for a reflink copy instead. If REST is `rest` and the directory changes meanwhile, the exit code is 75.
 verb=$1 groups=$2
 shift 2
 
@@ -25,6 +26,31 @@ are_frozen() {
   done <"$groups"
 }
 
+# 3 means that restic could not read some file. The caller decides about that.
+save_all() {
+  status=0
+  while [ $# -gt 0 ]; do
+    cd "${3%/*}" || return 1
+    case $4 in
+      --clone=*) cp -aT --reflink=always "$3" "${4#*=}" ;;
+      *) flock "$1" restic --repo "$1" --password-file "$2" --no-cache --json --quiet backup "$4" "${3##*/}" ;;
+    esac || status=$?
+    [ "$status" = 0 ] || [ "$status" = 3 ] || break
+    shift 5
+  done
+  return "$status"
+}
+
+# A file that is dated more than a minute ahead was written under a wrong clock, and not just now.
+have_rested() {
+  while [ $# -gt 0 ]; do
+    if [ "$5" = rest ]; then
+      changed=$(find "$3" -cnewer "$groups" ! -newerct '1 minute' -print -quit) && [ -z "$changed" ] || return 1
+    fi
+    shift 5
+  done
+}
+
 case $verb in
   thaw) set_all 0 THAWED ;;
   bounded)
@@ -39,11 +65,11 @@ case $verb in
     ;;
   frozen)
     until set_all 1 FROZEN && are_frozen; do sleep 0.01; done
-    while [ $# -gt 0 ]; do
-      cd "${3%/*}" || exit 1
-      flock "$1" restic --repo "$1" --password-file "$2" --no-cache --json --quiet backup "$4" "${3##*/}" || exit
-      shift 4
-    done
+    touch "$groups" || exit 1
+    save_all "$@"
+    saved=$?
+    have_rested "$@" || exit 75
     are_frozen || { echo 'another program has thawed a pod' >&2 && exit 1; }
+    exit "$saved"
     ;;
 esac

@@ -4,7 +4,12 @@ import { netbootLimits } from '../../api/netboot-limits.ts'
 import type { ReleasesRequest } from '../../api/resources.ts'
 import type { RequestOf, Route } from '../../api/routes.ts'
 import type { EventQuery } from '../../api/site-resources.ts'
-import type { SignedVolumeCommand, VolumeIntent, VolumeSelection } from '../../api/volume-resources.ts'
+import type {
+  SignedVolumeCommand,
+  VolumeCheckRequest,
+  VolumeIntent,
+  VolumeSelection,
+} from '../../api/volume-resources.ts'
 import type { Codec } from '../../core/model/codec.ts'
 import { CodecError, decodeStrict, nullable, structWith, text } from '../../core/model/codec.ts'
 import { parseJson } from '../../core/model/json.ts'
@@ -84,6 +89,7 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
     ),
     // The feature validates these with the schemas of its peer protocol.
     'POST /v1/volumes/backups': json(z.custom<VolumeSelection>(), '{}'),
+    'POST /v1/volumes/verify': json(z.custom<VolumeCheckRequest>(), '{}'),
     'POST /v1/volumes/proposal': json(z.custom<VolumeIntent>(), '{}'),
     'POST /v1/volumes/command': json(z.custom<SignedVolumeCommand>(), '{}'),
     'GET /v1/volumes/operation': (_, url) => ({ id: url.searchParams.get('id') ?? '' }),

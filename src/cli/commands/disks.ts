@@ -8,7 +8,7 @@ import { keepHeapSmall } from '../../system/small-heap.ts'
 import { type Column, formatTable } from '../../terminal/table.ts'
 import type { OnProgress, Progress } from '../../os/install/steps.ts'
 import type { UpgradeResult } from '../../os/install/upgrade-image.ts'
-import { clientOf, optionsOf, rootOf, socketPathOf, statusOf } from '../agent-access.ts'
+import { rootOf, socketPathOf, statusOf } from '../agent-access.ts'
 import { durationMs, usage } from '../arguments.ts'
 import {
   agentFlags,
@@ -25,6 +25,7 @@ import { Departure, isDeparting } from './leaving.ts'
 import { passphraseFlag } from '../operator-key.ts'
 import { siteFlags } from '../rollout/flags.ts'
 import { leaveTimeToCancel, noPauseFlag } from '../time-to-cancel.ts'
+import { acceptLossFlag, isAccepted, lossesOf, lossText, requireAccepted } from './volume-loss.ts'
 
 const keyFlag: Readonly<Record<'key', Flag>> = {
   key: {
@@ -62,7 +63,8 @@ is set. It verifies the image signature before writing, and reads everything bac
 table is written last, so an interrupted installation simply starts over. If muster is already installed, the
 machine boots that disk instead. If \`--device\` is a regular file, it becomes a disk image.
 
-Before it erases a disk that holds data, it verifies the whole image and lists what is lost.`,
+Before it erases a disk that holds data, it verifies the whole image and lists what is lost. If it finds volumes or
+their backups there, each claim must be named with --accept-loss.`,
     flags: {
       unattended: {
         type: 'boolean',
@@ -86,6 +88,7 @@ Before it erases a disk that holds data, it verifies the whole image and lists w
       },
       wipe: { type: 'boolean', summary: 'allow overwriting data of other systems (install.wipe: foreign)' },
       force: { type: 'boolean', summary: 'replace an existing muster installation and delete its data' },
+      ...acceptLossFlag,
       'dry-run': { type: 'boolean', summary: 'show the disks and the planned steps without writing' },
       ...noPauseFlag,
       ...rebootFlag,
@@ -210,10 +213,14 @@ give a machine away, use \`erase\`: it overwrites the whole disk, which can take
 encrypted disk it destroys the keys instead, which takes seconds. Each level treats data disks like the same paths on
 the system disk, and the command first lists the disks that it touches. It does not ask for confirmation.
 
-For \`factory\`, \`reinstall\` and \`erase\`, the node leaves the cluster first; for \`data\`, only an etcd member does.
+For \`factory\`, \`reinstall\` and \`erase\`, the node leaves the cluster first; for \`data\`, only an etcd member or
+a node with volumes does.
 If it is not allowed to leave, times out, or its agent is not running, the reset is refused and the node stays
 in the cluster. --force resets it anyway: \`data\` and \`factory\` then keep a backup of the etcd data on the data
-partition, while \`reinstall\` and \`erase\` keep nothing.`,
+partition, while \`reinstall\` and \`erase\` keep nothing.
+
+A node moves its volumes away as it leaves. If it still has a volume, set-aside data or a last backup that no other node
+is known to have, the reset is refused, even with --force, unless --accept-loss names the claim.`,
     flags: {
       level: {
         type: 'string',
@@ -225,6 +232,7 @@ partition, while \`reinstall\` and \`erase\` keep nothing.`,
         type: 'boolean',
         summary: 'reset even if the node cannot leave or no install media is attached',
       },
+      ...acceptLossFlag,
       'dry-run': { type: 'boolean', summary: 'only list the disks that would be touched' },
       ...noPauseFlag,
       cancel: { type: 'boolean', summary: 'cancel a pending reset' },
@@ -277,7 +285,12 @@ async function install(invocation: Invocation): Promise<ExitCode> {
     onDiagnostics: (diagnostics) => {
       for (const each of diagnostics) terminal.stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
     },
-    beforeErasing: () => leaveTimeToCancel(invocation),
+    beforeErasing: async (device) => {
+      const { volumesOnDisk } = await import('../../os/install/volumes-on-disk.ts')
+      // Install media has no command line. Its configuration, or its owner, has asked for the whole disk.
+      if (!flags.isSet('unattended')) requireAccepted(invocation, await volumesOnDisk(device))
+      await leaveTimeToCancel(invocation)
+    },
     askToErase: screen && ((reason, disks) => screen.ask(reason, disks, invocation.signal)),
     identity: liveIdentity(root),
     runStage: async (stage) => {
@@ -430,23 +443,33 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   const { resetScope } = await import('../../os/install/reset-data-disks.ts')
   const { lines, dataDisks } = await resetScope(root, level)
   terminal.stderr.write(`${lines.join('\n')}\n`)
-  if (level !== 'soft') await printOwnVolumes(invocation).catch(() => undefined)
+  const losses = await lossesOf(invocation, level)
+  for (const one of losses)
+    terminal.stderr.write(`warning: only this node is known to have ${lossText(one)}, in ${one.path}\n`)
   const { keepToken, tokenChangeOf } = await import('../../os/boot/keep-token.ts')
   if (level === 'reinstall' && (await tokenChangeOf(root)) !== undefined)
     terminal.stderr.write(
       'warning: the token has changed: the install media needs the one that `muster token show` prints\n',
     )
   if (flags.isSet('dry-run')) return 0
+  requireAccepted(
+    invocation,
+    losses.filter(({ state }) => state === 'unsaved'),
+  )
   if (level !== 'soft') await leaveTimeToCancel(invocation)
-  // With a new identity, or without its etcd data, the cluster sees it as a different node.
+  // With a new identity, or without its etcd data, the cluster sees it as a different node. Leaving also moves volumes.
   const mustLeave =
-    ['factory', 'reinstall', 'erase'].includes(level) || (level === 'data' && (await isMember(root)))
+    ['factory', 'reinstall', 'erase'].includes(level) ||
+    (level === 'data' && (await isMember(root))) ||
+    losses.some((one) => !isAccepted(invocation, one))
   const departure = new Departure(invocation)
   let isScheduled = false
   try {
     const left = mustLeave && (await leaveIfPossible(departure, invocation, force))
+    const remaining = await lossesOf(invocation, level)
     // The command was interrupted while the machine left: do nothing more.
     if (signal.aborted) return 1
+    requireAccepted(invocation, remaining)
     const { hasIdentity } = await import('../../os/install/reset.ts')
     if (mustLeave && !left && !force && !(await isMember(root)) && (await hasIdentity(root)))
       throw new MusterError('ERR_RESET_NOT_LEFT', { level })
@@ -462,23 +485,6 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   }
   terminal.stderr.write(`the ${level} reset will run at the next boot\n`)
   return flags.isSet('reboot') ? restartDrained(invocation) : 0
-}
-
-/** Throws if the agent is unreachable, or too old to know them. */
-async function printOwnVolumes(invocation: Invocation): Promise<void> {
-  const { items } = await (await clientOf(invocation)).volumes(optionsOf(invocation))
-  const { assignment } = await statusOf(invocation)
-  const { backupNote } = await import('../../client/volumes.ts')
-  const warn = (what: string): void =>
-    void invocation.terminal.stderr.write(`warning: this node has ${what}\n`)
-  for (const item of items) {
-    const { name, claim, path, node, state, backup } = item
-    const what = state === 'set-aside' ? 'replaced data' : `the only ${backup ? 'current ' : ''}copy`
-    if (node === assignment?.name)
-      warn(`${what} of the volume ${claim || name}${path && `, in ${path}`}${backupNote(item)}`)
-    else if (backup?.places.every((place) => place === assignment?.name))
-      warn(`the only copy of the last backup of ${claim}`)
-  }
 }
 
 async function leaveIfPossible(

@@ -1,7 +1,8 @@
 import type { VolumeBackup } from '../../api/volume-resources.ts'
 import type { VolumeOptions } from '../../client/types.ts'
 import { parseDuration } from '../../core/model/duration.ts'
-import { bytesText, formatAge } from '../../core/status/phrases.ts'
+import { bytesText } from '../../core/status/phrases.ts'
+import { MusterError } from '../../errors/index.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import { type Column, formatTable, type TableView } from '../../terminal/table.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
@@ -63,7 +64,7 @@ export const volumeCommands: readonly Command[] = [
     subject: 'agent',
     summary: 'Back up volumes now, and wait for the copies',
     description:
-      'Without a claim, it takes all. The pods are paused briefly, and all volumes of a pod are saved together.',
+      'Without a claim, it takes all. The pods are paused briefly, and all volumes of a pod are saved together.\nIt fails if no copy leaves the node, unless the site has no other node and no off-site target.',
     positionals: [{ name: 'CLAIM', optional: true, rest: true }],
     flags: {
       namespace: { type: 'string', short: 'n', value: 'NAME', summary: 'only the volumes of this namespace' },
@@ -79,9 +80,40 @@ export const volumeCommands: readonly Command[] = [
         optionsOf(invocation),
       )
       await printBackups(invocation, taken)
-      for (const { claim, problem, remedy } of (await client.volumes(optionsOf(invocation))).items)
+      const { items } = await client.volumes(optionsOf(invocation))
+      for (const { claim, problem, remedy } of items)
         if (problem && taken.some((one) => one.claim === claim))
           terminal.stderr.write(`warning: ${claim}: ${problem}. ${remedy}\n`)
+      const alone = taken.find(
+        ({ volume, node, places }) =>
+          places.every((place) => place === node || place.endsWith('(damaged)')) &&
+          !items.some(({ name, protection }) => name === volume && protection === 'local'),
+      )
+      if (alone)
+        throw new MusterError('ERR_VOLUME', {
+          detail: `the backup of ${alone.claim} is only on ${alone.node}, which also has the volume`,
+          remedy:
+            'Another node or the off-site target must be reachable, and have room. The node keeps trying.',
+        })
+    },
+  },
+  {
+    path: ['volume', 'verify'],
+    subject: 'agent',
+    summary: 'Read the off-site copies of volumes, and repair them',
+    description: `Without a claim, it takes all. The node of each volume downloads its current off-site copy, checks every file, and
+uploads those again that are missing or damaged. It fails unless all copies are intact afterwards.`,
+    positionals: [{ name: 'CLAIM', optional: true, rest: true }],
+    flags: { ...credentialsFlag, ...agentFlags },
+    examples: ['muster volume verify', 'muster volume verify shop/db --s3-credentials reader.env'],
+    run: async (invocation) => {
+      const which = { claims: invocation.words, credentials: credentialsOf(invocation) }
+      const checks = await (await clientOf(invocation)).verifyVolumes(which, optionsOf(invocation))
+      const lines = checks.map(
+        ({ claim, place, files, repaired }) =>
+          `${claim}: all ${files} files in the ${place === 's3' ? 'bucket' : 'off-site directory'} are intact${repaired > 0 ? `, after repairing ${repaired}` : ''}.\n`,
+      )
+      invocation.terminal.stdout.write(lines.join('') || 'No volume is backed up.\n')
     },
   },
   {
@@ -217,14 +249,14 @@ function timeOf(text: string): Date {
 }
 
 async function printBackups(invocation: Invocation, items: readonly VolumeBackup[]): Promise<void> {
-  const [{ apiVersion }, { dateText }] = await Promise.all([
+  const [{ apiVersion }, { ageText, dateText }] = await Promise.all([
     import('../../api/resources.ts'),
     import('../../client/volume-data.ts'),
   ])
   const columns: readonly Column<VolumeBackup>[] = [
     { title: 'CLAIM', of: ({ claim }) => claim },
     { title: 'TAKEN', of: ({ takenAt }) => dateText(takenAt) },
-    { title: 'AGE', of: ({ takenAt }) => formatAge(Math.max(0, Date.now() - takenAt * 1_000)) },
+    { title: 'AGE', of: ({ takenAt }) => ageText(takenAt) },
     { title: 'SIZE', of: ({ bytes }) => bytesText(bytes) },
     { title: 'TAKEN BY', of: ({ node }) => node, wide: true },
     { title: 'VOLUME', of: ({ volume }) => volume, wide: true },

@@ -33,8 +33,14 @@ export function directoryName(
   return `${volume}_${claim.replace('/', '_')}_${generation}-${id.slice(0, 8)}`
 }
 
+export interface ClaimMarks {
+  readonly labels?: Readonly<Record<string, string>> | undefined
+  readonly annotations?: Readonly<Record<string, string>> | undefined
+}
+
 /** What is needed to create a volume and its claim again. */
-export interface VolumeShape {
+export interface VolumeShape extends ClaimMarks {
+  readonly accessModes?: readonly string[] | undefined
   readonly storageClass: string
   readonly capacity: string
 }
@@ -51,6 +57,8 @@ export interface LocalVolume {
   readonly createdAt: number
   /** Only of a `local` volume of local-path. muster saves and moves no other: a `hostPath` volume can start empty. */
   readonly shape?: VolumeShape
+  /** Its claim belongs to a pod, and ends with it. */
+  readonly isEphemeral?: boolean
   /** Those of its claim that begin with `muster/backup`. */
   readonly annotations?: Readonly<Record<string, string>>
   /** The id of the node that each of its last generations was on. Servers record it, and a name may be reused. */
@@ -67,6 +75,8 @@ export interface SnapshotJob {
   readonly directory: string
   /** Files that have not changed since this snapshot are not read. */
   readonly parent: string | undefined
+  /** The result is `changed` if anything writes to the directory meanwhile. */
+  readonly mustRest?: boolean
 }
 
 /** A pod on this node that has volumes mounted. */
@@ -90,7 +100,17 @@ export interface VolumeTools {
       readonly isDraft?: boolean
       readonly signal: AbortSignal
     },
-  ): Promise<readonly { readonly id: string; readonly bytes: number }[] | 'too-slow'>
+  ): Promise<readonly { readonly id: string; readonly bytes: number }[] | 'too-slow' | 'changed'>
+  /** Whether the file system of this directory, which is created, can make reflink copies. */
+  canClone(parent: string): Promise<boolean>
+  /** Makes a reflink copy of each job's directory while the pods are frozen. Returns whether all are of one moment. */
+  clone(
+    jobs: readonly (SnapshotJob & { readonly clone: string })[],
+    options: {
+      readonly pause: { readonly users: readonly VolumeUser[]; readonly seconds: number }
+      readonly signal: AbortSignal
+    },
+  ): Promise<boolean>
   /** Makes `target` hold the snapshot's directory, durably. @param base the snapshot that it already holds */
   restore(
     repository: OpenRepository,
@@ -101,6 +121,8 @@ export interface VolumeTools {
   check(repository: OpenRepository, signal: AbortSignal): Promise<string | undefined>
   /** Has the next snapshot read every file that has changed since this second. Returns whether that worked. */
   markChanged(directory: string, since: number): Promise<boolean>
+  /** Writes those files to the disk, so that the next write through mmap changes their times. Returns whether that worked. */
+  flush(directory: string, since: number): Promise<boolean>
   prune(repository: OpenRepository, spareBytes: number, signal: AbortSignal): Promise<void>
   /** Waits until no restic uses the repository, not even that of an earlier agent. */
   idle(path: string, signal: AbortSignal): Promise<void>

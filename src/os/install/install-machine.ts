@@ -64,7 +64,7 @@ export interface InstallMachineInit {
   /** Called with the ranked disks before anything is done. */
   readonly onTable: (choice: DiskChoice) => void
   /** Called once the image is verified and the data to be erased is logged. Throws to cancel. */
-  readonly beforeErasing?: (() => Promise<void>) | undefined
+  readonly beforeErasing?: ((device: string) => Promise<void>) | undefined
   /** Asks the owner, if only disks with data are left. Returns the id of the one to erase, or undefined to look again. */
   readonly askToErase?:
     | ((reason: string, disks: readonly ErasableDisk[]) => Promise<string | undefined>)
@@ -136,7 +136,7 @@ export async function installMachine(
   if (init.dryRun) return { kind: 'dry-run', disk: choice.disk.path, reason: choice.reason }
   if (choice.kind === 'boot-installed') return await bootInstalled(installer, choice.disk, say)
   const { content } = choice.table.find(({ disk }) => disk === choice.disk) ?? {}
-  if (content !== 'empty') await prepareErasing(verified, lossOn(choice.disk), init)
+  if (content !== 'empty') await prepareErasing(verified, choice.disk.path, lossOn(choice.disk), init)
   await init.runStage('before-install')
   // After a power cut in between, a disk that held data still looks as if it did: the next try must take it again.
   if (content === 'foreign') await installer.firmware.noteInstalled(false)
@@ -210,7 +210,7 @@ export async function installOnPath(
   await using source = closing(await installer.openSource(init.source))
   await using verified = new VerifiedImage(await openImage(source, init.verify), init)
   if (await withDisk(installer, path, 'read', wasUsed))
-    await prepareErasing(verified, `all data in ${path}`, init)
+    await prepareErasing(verified, path, `all data in ${path}`, init)
   return await installOn(installer, path, verified.image, init)
 }
 
@@ -262,13 +262,14 @@ async function wasUsed(disk: DiskTarget): Promise<boolean> {
 /** The last moment at which a damaged image, a failing registry or ^C costs nothing. */
 async function prepareErasing(
   verified: VerifiedImage,
+  device: string,
   loss: string,
   { say, beforeErasing }: Pick<InstallMachineInit, 'say' | 'beforeErasing'>,
 ): Promise<void> {
   say('verifying the image before anything is erased')
   await verified.verify(manifestFiles)
   say(`warning: this erases ${loss}`)
-  await beforeErasing?.()
+  await beforeErasing?.(device)
 }
 
 function lossOn(disk: DiskFacts): string {

@@ -11,7 +11,9 @@ import type { MetricsInput } from '../../../src/agent/features/metrics/catalogue
 import { metricCatalogue } from '../../../src/agent/features/metrics/catalogue.ts'
 import { metricsText } from '../../../src/agent/features/metrics/exposition.ts'
 import { OverlayTotals } from '../../../src/agent/features/metrics/overlay-totals.ts'
+import { volumesAvailable, volumesProtected } from '../../../src/agent/features/volumes/condition.ts'
 import { surveyOf } from '../../../src/core/backups/survey.ts'
+import { conditionCatalogue } from '../../../src/core/model/condition-catalogue.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
 import { backedUp } from '../../../src/core/status/backups.ts'
 import { factsOf } from '../../../simulations/world/hardware.ts'
@@ -72,6 +74,8 @@ function showBackup(site: ObservedCluster, takenAt: number): void {
   site.cluster.tell(0, { kind: 'backups', shown: { latest } })
 }
 
+const volume = { name: '', claim: 'shop/db', node: 'h1', path: '', createdAt: 0 }
+
 const loseMajority = after(({ cluster }) => [1, 2].forEach((index) => cluster.kill(index)))
 
 /** What the first node exports under each fault; empty: it does not respond. */
@@ -98,6 +102,19 @@ const faults: Readonly<Record<string, () => string>> = {
       conditions: [backedUp({ survey, hasOperator: true, ageMs: dayMs, shortForMs: 0 })],
     }
   }),
+  MusterVolumesUnprotected: after(
+    (site) =>
+      (site.host(0).surroundings = {
+        conditions: [
+          volumesProtected([{ ...volume, state: 'available', protection: 'unprotected' }], undefined)!,
+        ],
+      }),
+  ),
+  MusterVolumesUnavailable: after(
+    (site) =>
+      (site.host(0).surroundings = { conditions: [volumesAvailable([{ ...volume, state: 'stranded' }])!] }),
+  ),
+  MusterConditionFalse: () => 'muster_condition{type="ApplicationsCurrent",status="false"} 1',
   MusterCertificateExpiring: () =>
     exported(healthy(), { certificates: [{ path: 'a.crt', kind: 'leaf', fromMs: 0, untilMs: 10 * dayMs }] }),
   MusterClockWrong: () =>
@@ -182,6 +199,13 @@ describe.skipIf(!hasPromtool)('promtool (skipped without Prometheus)', () => {
 
   it.each(alerts.map(({ alert }) => alert))('fires %s', (alert) => {
     expectFiring(faults[alert]!(), `alertname="${alert}"`, 1)
+  })
+
+  it('fires one alert for each condition that is false', () => {
+    const lines = Object.keys(conditionCatalogue).map(
+      (type) => `muster_condition{type="${type}",status="false"} 1`,
+    )
+    expectFiring(lines.join('\n'), 'alertname!="MusterSiteDown"', lines.length)
   })
 
   it("accepts every query of Grafana's dashboard, which names only metrics that exist", () => {

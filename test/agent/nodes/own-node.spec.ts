@@ -6,6 +6,7 @@ import type { Effect, LocalAnswer } from '../../../src/core/effect.ts'
 import type { LocalRequest } from '../../../src/core/input.ts'
 import { assignmentOf } from '../../../src/core/model/plan.ts'
 import { defaultTimers } from '../../../src/core/model/spec.ts'
+import { boardOf, underWay } from '../../support/operations.ts'
 import { VirtualCluster } from '../../support/virtual-cluster.ts'
 import { VirtualNodes } from '../../support/virtual-nodes.ts'
 
@@ -211,3 +212,32 @@ it.each([
   await pass(own, 20_000)
   expect([steps, own.stranded, cluster.view(worker).own.left]).toEqual([expected, ['db stays'], true])
 })
+
+it.each(['leave', 'restart'] as const)(
+  '%s evicts no pod while an application is between two versions',
+  async (verb) => {
+    const { name } = placeOf(worker)!
+    const agent: OwnNodeInit['agent'] = {
+      view: () => cluster.view(worker),
+      request: (asked) => request(worker, asked),
+    }
+    const running = [underWay.app]
+    const own = new OwnNode({
+      nodes: kube,
+      agent,
+      logger,
+      now: () => cluster.now,
+      board: boardOf(() => running[0]),
+    })
+    kube.place('web', name)
+    await own[verb](8_000)
+    await pass(own, 10_000)
+    expect([kube.on(name), (await own[verb](8_000)).message]).toEqual([
+      ['web'],
+      `Waiting for ${underWay.app.title}.`,
+    ])
+    running.pop()
+    await pass(own, 10_000)
+    expect(kube.on(name)).toEqual([])
+  },
+)

@@ -7,7 +7,9 @@ import { Session } from '../../../src/client/session.ts'
 import { changeVolumes, recoverVolumes } from '../../../src/client/volume-data.ts'
 import { backupOf } from '../../../src/agent/features/volumes/protection/survey.ts'
 import { realTime } from '../../../src/system/time.ts'
+import { muster } from '../../cli/fake-agent.ts'
 import { serveRoutes } from '../../support/controllers.ts'
+import { boardOf, underWay } from '../../support/operations.ts'
 import { catalogOf, claim, newNode, pathOf, volumeOn } from './rig.ts'
 
 const node = newNode('h1')
@@ -39,7 +41,7 @@ async function newSession(routes: object, change: Partial<VolumeChange> = {}) {
     },
     { onEvent: (event) => void (event.type === 'warning' && warnings.push(event.message)) },
   )
-  return { session, warnings }
+  return { session, warnings, run: (...words: string[]) => muster(words, { MUSTER_SOCKET: socket }) }
 }
 
 it.each([
@@ -81,4 +83,34 @@ it('recover retries the list, and says if this node cannot restore volumes', asy
   })
   await recoverVolumes(session, [], {})
   expect(warnings).toEqual([expect.stringContaining('lacks restic')])
+})
+
+it.each([
+  [['h1'], 'pending', 1],
+  [['h1'], 'local', 0],
+  [['h1', 's3'], 'protected', 0],
+])('volume backup with copies on %j of a %s volume exits with %i', async (places, protection, code) => {
+  const { run } = await newSession({
+    'GET /v1/volumes': () => ({ items: [{ ...list.items[0], protection }] }),
+    'POST /v1/volumes/backups': (_: unknown, response: never) =>
+      streamLines(
+        response,
+        realTime,
+        async (send) => void send({ kind: 'Done', result: [{ ...backup, places }] }),
+      ),
+  })
+  expect(await run('volume', 'backup')).toMatchObject({ code })
+})
+
+it('lists the operations, and lets only a reboot pass those that cannot be read', async () => {
+  const board = boardOf(() => ({ ...underWay.volume, signer: 'ab'.repeat(32) }))
+  const { run } = await newSession({ 'GET /v1/operations': () => board.list() })
+  expect((await run('get', 'operations')).stdout).toMatch(/volume +the move of shop\/db to b +stop +abababab/)
+  expect(await board.blockerOf({ kind: 'app', namespaces: ['mail'] })).toBeUndefined()
+  board.report('volume', () => Promise.reject(new Error('no quorum')))
+  expect((await run('get', 'operations')).stdout).toContain('No server can list the volume operations')
+  expect([await board.blockerOf({ kind: 'reboot' }), await board.blockerOf({ kind: 'app' })]).toMatchObject([
+    undefined,
+    { limitMs: Infinity },
+  ])
 })

@@ -4,13 +4,19 @@ import { expect, it, vi } from 'vitest'
 import type { KubeRequest } from '../../../src/adapters/k3s/kube-api.ts'
 import { VolumeObjects } from '../../../src/adapters/k3s/volume-objects.ts'
 import { volumesProtected } from '../../../src/agent/features/volumes/condition.ts'
-import type { Catalog } from '../../../src/agent/features/volumes/protection/catalog.ts'
+import {
+  type Catalog,
+  readCatalog,
+  signCatalog,
+} from '../../../src/agent/features/volumes/protection/catalog.ts'
 import { Departure } from '../../../src/agent/features/volumes/protection/departure.ts'
 import type { Operation } from '../../../src/agent/features/volumes/protection/journal.ts'
 import { Operations } from '../../../src/agent/features/volumes/protection/operations.ts'
 import { plan } from '../../../src/agent/features/volumes/protection/planner.ts'
+import { presentVolumes } from '../../../src/agent/features/volumes/protection/present.ts'
 import { settlingOf } from '../../../src/agent/features/volumes/protection/settle.ts'
 import {
+  backupsOf,
   type Copy,
   type FoundDirectory,
   Surveyor,
@@ -96,6 +102,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     folders: async () => Object.keys(world.offsite),
     get: (file: string) => Readable.from([Buffer.from(world.offsite[Number(file.split('/')[2])]!.signed)]),
   }
+  const peers = peersOf(nodes, { banned: world.banned, ask: respond })
   const parts = {
     ...work,
     self: server.id,
@@ -103,7 +110,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     time,
     objects,
     logger: silent,
-    peers: peersOf(nodes, { banned: world.banned, ask: respond }),
+    peers,
     inventory: { known: volumes, current: async () => volumes },
     targets: () => [bucket],
     board: boardOf(() => world.other),
@@ -131,6 +138,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     time,
     objects,
     propose,
+    peers,
     operations,
     leave,
     operation: () => JSON.parse(world.journal) as Operation,
@@ -427,4 +435,83 @@ it('begins no move to a node that reboots, but does not wait forever', async () 
   expect(world.journal).toBe('')
   await time.pass(20_000)
   expect(operation().phase).toBe('copy')
+})
+
+it.each([true, false])(
+  'uses no old directory after a disaster if later data is off-site (by a voter: %s)',
+  async (isVoter) => {
+    const { world, survey, peers, propose, operations } = newSite(volumeOn(a))
+    Object.assign(peers, { wasRestored: true, hasVoted: () => isVoter })
+    world.pods.push(podOn('a'))
+    survey.directories.push(directoryOn(a, 0))
+    survey.copies.push(copyOn(a, catalogOf(a, 0, 9)))
+    world.offsite.push(catalogOf(gone, 1, 5))
+    for (const action of ['recover', 'restore'] as const)
+      await expect(propose(action, { credentials: undefined })).rejects.toThrow(gone.id)
+    expect(await propose('recover', { fromNode: gone.id })).toMatchObject({
+      items: [{ path: pathOf(2) }],
+      changes: [{ backup: { takenAt: 5 } }],
+    })
+    await operations.reconcile()
+    expect(world.log).toEqual(isVoter ? ['delete pod', 'set-aside', 'delete pod'] : [])
+  },
+)
+
+it('orders the backups of 0.4.0 as they were taken, and calls only those off-site that were uploaded', () => {
+  const snapshots = [900, 5].flatMap((takenAt) => catalogOf(a, 0, takenAt).snapshots)
+  expect(
+    backupsOf([{ ...copyOn(a, { ...catalogOf(a, 0), snapshots }), offsite: { s3: 900 } }]),
+  ).toMatchObject([
+    { takenAt: 5, places: ['a'] },
+    { takenAt: 900, places: ['a', 's3'] },
+  ])
+})
+
+it.each([
+  [catalogOf(a, 1, 5_000), undefined],
+  [catalogOf(a, 0, 5_000), 'it has had no backup since it was moved or restored'],
+  [catalogOf(a, 1, 9_000), 'its last backup is dated in the future'],
+  [catalogOf(a, 1, 5_000, second), 'it has no backup'],
+])('calls a volume protected only by a backup of its own data (%#)', (catalog, problem) => {
+  const [volume, survey] = [volumeOn(a, 1), { nodes: [], directories: [], copies: [copyOn(b, catalog)] }]
+  const [item] = presentVolumes([{ ...volume, state: 'available' }], {
+    survey,
+    volumes: [volume],
+    now: 5_000,
+    isAlone: false,
+  })
+  expect([item?.protection, item?.problem]).toEqual([problem ? 'unprotected' : 'protected', problem])
+})
+
+it('finds the backups of a volume whose claim has another name now', async () => {
+  const { world, propose } = newSite({ ...volumeOn(a), claim: 'mail/orders' })
+  world.offsite.push(catalogOf(a, 0))
+  expect((await propose('restore', { claims: ['mail/orders'] })).changes).toMatchObject([
+    { claim: 'mail/orders', backup: { claim } },
+  ])
+})
+
+it("gives a deleted claim its labels and Helm's annotations, but no copy, and no hook that a catalog names", async () => {
+  const { survey, propose } = newSite()
+  const marks = { labels: { app: 'db' }, annotations: { 'meta.helm.sh/release-name': 'shop' } }
+  const shape = {
+    ...catalogOf(a, 0).shape,
+    ...marks,
+    annotations: { ...marks.annotations, 'muster/backup-post': 'id' },
+  }
+  survey.copies.push(
+    copyOn(server, readCatalog(signCatalog({ ...catalogOf(a, 0), shape }, a.crypto).signed, a.crypto)!),
+  )
+  expect((await propose('restore')).items[0]?.marks).toEqual(marks)
+  expect((await propose('restore', { newClaim: 'shop/copy' })).items[0]?.marks).toBeUndefined()
+})
+
+it('leaves an ephemeral volume to the drain', async () => {
+  const evacuate = vi.fn<() => Promise<void>>().mockResolvedValue()
+  await new Departure({
+    peers: peersOf([a, b]),
+    inventory: { current: async () => [{ ...volumeOn(a), isEphemeral: true }] },
+    evacuate,
+  } as never).move(work)
+  expect(evacuate).not.toHaveBeenCalled()
 })

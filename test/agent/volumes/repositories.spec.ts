@@ -1,11 +1,23 @@
 // Proves that backups go on, and stay usable, after a move, a failed check, a damaged pack or a pause that is too short.
-import { createReadStream, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  createReadStream,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { expect, it, vi } from 'vitest'
+import { directoryTarget } from '../../../src/adapters/backups/volume-targets.ts'
 import { runProgram } from '../../../src/adapters/exec.ts'
 import { Restic } from '../../../src/adapters/volumes/restic.ts'
 import { Copies } from '../../../src/agent/features/volumes/protection/copies.ts'
 import { Directories } from '../../../src/agent/features/volumes/protection/directories.ts'
+import { Holdings } from '../../../src/agent/features/volumes/protection/holdings.ts'
 import { Protection } from '../../../src/agent/features/volumes/protection/index.ts'
 import { localSteps } from '../../../src/agent/features/volumes/protection/local-steps.ts'
 import type { Purpose } from '../../../src/agent/features/volumes/protection/passes.ts'
@@ -15,23 +27,34 @@ import type { Copy } from '../../../src/agent/features/volumes/protection/survey
 import { Taker } from '../../../src/agent/features/volumes/protection/taker.ts'
 import { keepUp } from '../../../src/agent/features/volumes/protection/upkeep.ts'
 import { Locks } from '../../../src/agent/features/volumes/work.ts'
-import type { OpenRepository, VolumeTools } from '../../../src/core/model/volumes.ts'
+import type { OffsiteTarget, OpenRepository, VolumeTools } from '../../../src/core/model/volumes.ts'
 import { sha256 } from '../../../src/system/sha256.ts'
 import { realTime } from '../../../src/system/time.ts'
 import { silent } from '../../support/controllers.ts'
-import { catalogOf, copyOn, name, newNode, newRoot, pathOf, peersOf, volumeOn, work } from './rig.ts'
+import {
+  catalogOf,
+  copyOn,
+  directoryOn,
+  name,
+  newNode,
+  newRoot,
+  pathOf,
+  peersOf,
+  volumeOn,
+  work,
+} from './rig.ts'
 
 const [self, other] = [newNode('h1', true), { ...newNode('h2'), isConnected: false }]
 const dayMs = 86_400_000
 
-function write(path: string, text = ''): void {
+function write(path: string, text: string | Buffer = ''): void {
   mkdirSync(dirname(path), { recursive: true })
   writeFileSync(path, text)
 }
 
 async function newMachine(volume = volumeOn(self, 1)) {
   const root = newRoot()
-  const world = { now: 0, passMs: 1_000, passes: [] as string[] }
+  const world = { now: 0, passMs: 1_000, passes: [] as string[], targets: [] as OffsiteTarget[] }
   const time = { ...realTime, now: () => world.now, wallMs: () => world.now }
   const snapshot: VolumeTools['snapshot'] = async (jobs, { pause }) =>
     jobs.map(({ repository, parent }) => {
@@ -41,7 +64,13 @@ async function newMachine(volume = volumeOn(self, 1)) {
       return { id: sha256(text), bytes: 1 }
     })
   const tools = {
-    snapshot,
+    snapshot: vi.fn<VolumeTools['snapshot']>(snapshot),
+    flush: vi.fn<VolumeTools['flush']>(async () => true),
+    canClone: vi.fn<VolumeTools['canClone']>(async () => false),
+    clone: vi.fn<VolumeTools['clone']>(async ([job]) => {
+      write(join(job!.clone, 'rows'))
+      return true
+    }),
     create: async ({ path }: OpenRepository) => write(join(path, 'config')),
     restore: vi.fn<VolumeTools['restore']>(async (_, { target }) =>
       write(join(target, basename(volume.path), 'rows')),
@@ -89,7 +118,7 @@ async function newMachine(volume = volumeOn(self, 1)) {
     }),
     inventory: { known: [volume], current: async () => [volume] },
     unseal: async () => '',
-    targets: () => [],
+    targets: () => world.targets,
   }
   await store.load()
   write(join(root, volume.path, 'rows'))
@@ -110,6 +139,7 @@ async function newMachine(volume = volumeOn(self, 1)) {
     directories,
     copies,
     heldCopy,
+    parts: all,
     peers: all.peers,
     steps: localSteps(all as never, taker, copies),
     current: () => taker.current(name),
@@ -253,6 +283,7 @@ it('does not freeze a volume that is too slow, and builds on its draft', async (
 it('trusts no time of a file in a move that mmap may have left unchanged', async () => {
   const { world, take, tools, directories } = await withCheckDue()
   const second = world.now / 1_000
+  tools.markChanged.mockClear()
   await take('draft')
   await directories.shift(pathOf(1), 'live', 'held')
   // The second is as after a restart.
@@ -302,7 +333,153 @@ it('gives the units of restic their limits, and tells damage from a kill', async
   expect(await restic.snapshot([], { ...work, pause: { users: [], seconds: 10 } })).toBe('too-slow')
   expect(lines[0]).toContain('RuntimeMaxSec=15')
   await expect(restic.check(repository, work.signal)).rejects.toThrow('exit code 137')
-  expect(lines.at(-1)).toMatch(/Nice=.*IOWeight=.*MemoryHigh=/)
+  expect(lines.at(-1)).toMatch(/CPUWeight=.*IOWeight=.*MemoryHigh=.*IOSchedulingClass=idle/)
   Object.assign(result, { exitCode: 1, stderr: 'bad pack\nFatal: repository contains errors' })
   expect(await restic.check(repository, work.signal)).toContain('bad pack')
+})
+
+it('reads again what mmap may have changed since the last backup, and since the draft', async () => {
+  const { world, take, tools, current } = await withCheckDue()
+  const [before, now] = [current()!.catalog!.snapshots[0]!.takenAt, world.now / 1_000]
+  tools.markChanged.mockClear()
+  await take()
+  expect(tools.markChanged.mock.calls.map(([, since]) => since)).toEqual([before - 120, now - 1])
+  tools.markChanged.mockResolvedValue(false)
+  await take()
+  expect(world.passes.slice(-2)).toEqual(['running all', 'frozen all'])
+})
+
+it('does not mark a file because it was marked before', async () => {
+  const root = newRoot()
+  const file = join(root, 'rows')
+  write(file)
+  utimesSync(file, 1, 1)
+  await new Restic({ run: runProgram, scratch: root, hasSystemd: false }).markChanged(root, 100)
+  expect(statSync(file).atimeMs).toBe(1_000)
+})
+
+it.each([
+  [1, 'scheduled'],
+  [3, 'transit'],
+])('repeats a pass during which something wrote (%i times: %s)', async (times, kind) => {
+  const { take, tools, current } = await newMachine()
+  const real = tools.snapshot.getMockImplementation()!
+  let left = times
+  tools.snapshot.mockImplementation(async (jobs, options) =>
+    jobs[0]!.mustRest && left-- > 0 ? 'changed' : real(jobs, options),
+  )
+  await take().catch(() => undefined)
+  expect([current()?.catalog?.snapshots, left <= 0]).toMatchObject([[{ kind }], true])
+})
+
+it('reads a busy large file from a reflink copy, and deletes that', async () => {
+  const { world, take, tools, current, directories } = await newMachine()
+  const clone = directories.onDisk('clone', pathOf(1))
+  world.passMs = 200_000
+  tools.canClone.mockResolvedValue(true)
+  await take()
+  expect([world.passes.at(-1), tools.snapshot.mock.lastCall?.[0][0]?.directory, existsSync(clone)]).toEqual([
+    'running all',
+    clone,
+    false,
+  ])
+  expect(current()?.catalog?.snapshots).toMatchObject([{ kind: 'scheduled' }])
+  tools.clone.mockResolvedValue(false)
+  await expect(take()).rejects.toThrow('for a pause of 10 s')
+})
+
+it('files backups under the new name of a claim, after the old ones whatever the clock says', async () => {
+  const volume = volumeOn(self, 1)
+  const { world, take, store } = await newMachine(volume)
+  world.now = dayMs
+  await take()
+  world.now = 0
+  Object.assign(volume, { claim: 'mail/orders' })
+  await take()
+  expect(store.all.map(({ catalog }) => [catalog?.claim, catalog?.snapshots[0]?.order])).toEqual([
+    ['shop/db', 86_401],
+    ['mail/orders', 86_402],
+  ])
+})
+
+it('counts what a move has left against no share, and deletes it once the data has arrived', async () => {
+  const volume = { ...volumeOn(self, 1), annotations: { 'muster/backup': 'false' } }
+  const { take, store, parts, upkeep } = await newMachine(volume)
+  await take('draft')
+  store.all[0]!.bytes = 2 ** 60
+  expect(await store.room('routine')).toBeGreaterThan(0)
+  Object.assign(volume, volumeOn(other, 2))
+  await upkeep()
+  expect(store.all).toHaveLength(1)
+  await keepUp(parts as never, { nodes: [], copies: [], directories: [directoryOn(other, 2)] }, work)
+  expect(store.all).toEqual([])
+})
+
+async function withOffsite(kind: OffsiteTarget['kind']) {
+  const [machine, top] = [await withCheckDue(), newRoot()]
+  const files = directoryTarget(top)
+  const target: OffsiteTarget = {
+    kind,
+    address: top,
+    get: (file, signal) => files.get(file, signal),
+    folders: async () => [],
+    put: async (file, path) => write(join(top, file), readFileSync(path)),
+  }
+  machine.world.targets.push(target)
+  await machine.copies.sendOffsite(machine.current()!, work)
+  const places = () => Object.keys(machine.copies.offsiteOf(machine.current()!))
+  return { ...machine, top, target, places, pack: globSync(`${top}/**/data/00/${sha256('1')}`)[0]! }
+}
+
+it('counts no damaged off-site directory after the weekly check, and repairs it', async () => {
+  const { pack, upkeep, places, copies, current } = await withOffsite('directory')
+  write(pack, 'x')
+  await upkeep()
+  expect(places()).toEqual([])
+  await copies.sendOffsite(current()!, work)
+  expect([places(), readFileSync(pack, 'utf8')]).toEqual([['directory'], '1'])
+})
+
+it('fills a bucket that was emptied, and blames none for a wrong key', async () => {
+  const { top, pack, target, places, copies, current } = await withOffsite('s3')
+  const verify = () => copies.verifyOffsite(current()!, undefined, work)
+  vi.spyOn(target, 'get').mockImplementationOnce(() => {
+    throw new Error('AccessDenied')
+  })
+  await expect(verify()).rejects.toThrow('cannot read')
+  expect([places(), await verify()]).toMatchObject([['s3'], [{ repaired: 0 }]])
+  rmSync(join(top, 'volumes'), { recursive: true })
+  expect(await verify()).toMatchObject([{ files: 7, repaired: 7 }])
+  rmSync(pack)
+  vi.spyOn(target, 'put').mockResolvedValue()
+  await expect(verify()).rejects.toThrow('still damaged')
+  expect(places()).toEqual([])
+})
+
+it('calls data saved only while another node has it, also after this one has left', async () => {
+  const { take, parts, steps, directories, peers } = await newMachine()
+  const path = pathOf(1)
+  const alone = { nodes: [], directories: [], copies: [] }
+  const moved = { ...alone, nodes: [other], directories: [directoryOn(other, 2)] }
+  // Each is as after a restart.
+  const states = async (survey: typeof moved) =>
+    (await new Holdings(parts as never).list(survey)).map(({ kind, state }) => `${kind} ${state}`)
+  await take()
+  expect(await states(alone)).toEqual(['volume unsaved', 'backups unsaved'])
+  expect(await states({ ...alone, nodes: [other] })).toEqual(['volume movable', 'backups movable'])
+  const release = async (isSaved: boolean) => {
+    await directories.shift(path, 'live', 'held')
+    await steps.release({ paths: [path], isSaved }, work, self.id)
+  }
+  // A move is undone, and then a restore replaces the data.
+  await release(true)
+  await directories.place(path)
+  await release(false)
+  await directories.shift(path, 'held', 'aside')
+  expect(await states(moved)).toEqual(['set-aside unsaved', 'backups saved'])
+  await directories.markMoved(path)
+  Object.assign(peers, { own: undefined })
+  expect(await states(alone)).toEqual(['set-aside unsaved', 'backups unsaved'])
+  Object.assign(peers, { all: [{ ...other, isConnected: true }] })
+  expect(await states(alone)).toEqual(['set-aside saved', 'backups saved'])
 })

@@ -426,7 +426,7 @@ it.each<readonly [string, object]>([
     'a pod that mounts the system',
     one(
       manifest,
-      '---\n# empty\n---\napiVersion: v1\nkind: Pod\nspec: {volumes: [{hostPath: {path: /var/run}}]}',
+      '---\n# empty\n---\napiVersion: v1\nkind: Pod\nspec: {volumes: [{hostPath: {path: /var/run}}, {name: a, hostPath: {path: /var/lib/docker}}], containers: [{volumeMounts: [{name: a, readOnly: true}]}]}',
     ),
   ],
   ['a template', one(template, '{{ template "base" . }}\n{{- if .IsRunningInUserNS }}\na = 1\n{{ end -}}')],

@@ -25,14 +25,14 @@ assert.deepEqual(
 )
 
 async function backUp(seconds: number): ReturnType<Restic['snapshot']> {
-  const job = { repository, directory, parent: undefined }
+  const job = { repository, directory, parent: undefined, mustRest: true }
   const result = await restic.snapshot([job], { signal, pause: { users, seconds } })
   assert.match(readFileSync(join(users[0]!.cgroup, 'cgroup.events'), 'utf8'), /frozen 0/)
   return result
 }
 
 const taken = await backUp(300)
-assert.ok(taken !== 'too-slow')
+assert.ok(typeof taken === 'object')
 await restic.restore(repository, { snapshot: taken[0]!.id, target: `${top}/copy` }, signal)
 const copy = join(top, 'copy', basename(directory))
 assert.match(readFileSync(join(copy, 'rows'), 'utf8'), /^row\n/)

@@ -287,6 +287,12 @@ export const eventCatalogue = {
     isLogged: true,
     meaning: 'A move or a restore of a volume was given up.',
   },
+  VolumeOutdated: {
+    scope: 'node',
+    level: 'warn',
+    isLogged: true,
+    meaning: 'After a disaster, the off-site target has later data of a volume than its pods were using.',
+  },
   VolumeSetAside: {
     scope: 'node',
     level: 'info',

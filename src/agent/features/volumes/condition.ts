@@ -114,7 +114,7 @@ export function volumesProtected(
       'VolumesProtected',
       'unknown',
       'Off',
-      `Not backed up: ${namesOf(unsupported)}. muster saves only the \`local\` volumes of local-path.`,
+      `Not backed up: ${namesOf(unsupported)}. muster saves only the \`local\` volumes of local-path. Give a storage class of your own the annotation \`defaultVolumeType: local\` and create its claims again, or save them with another tool.`,
     )
   const caveat =
     having('local').length > 0

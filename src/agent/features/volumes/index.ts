@@ -133,6 +133,13 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
       }),
       'POST /v1/volumes/backups': (body, response) =>
         stream(response, (protection, work) => protection.backUp(body, work)),
+      'GET /v1/volumes/holdings': async () => ({
+        apiVersion,
+        kind: 'VolumeHoldingList',
+        items: await (await load()).holdings(),
+      }),
+      'POST /v1/volumes/verify': (body, response) =>
+        stream(response, (protection, work) => protection.verify(body, work)),
       'POST /v1/volumes/proposal': (body, response) =>
         stream(response, (protection, work) => protection.askServer('propose', body, work)),
       'POST /v1/volumes/command': (body, response) =>

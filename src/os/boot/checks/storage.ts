@@ -7,6 +7,7 @@ import { checkMountOverlaps, ownPaths } from './mount-overlaps.ts'
 import { diskBehind, mountsOf } from './site-mounts.ts'
 import { errorIn, warningIn } from './site.ts'
 import type { Site, SiteFile } from './site.ts'
+import { isRecord, readYaml } from './yaml-file.ts'
 
 // The root file system of a machine is in memory. These checks find data that no disk stands behind, and files that a
 // mount hides.
@@ -77,14 +78,35 @@ const storageSetting =
 const furtherSetting = /(?:,(?<=\bpaths["']?:\s{0,9}\[[^\]]{0,500})|\bBasePath\s+value:)\s*["']?(\/[\w./-]+)/g
 const hostVolume =
   /\b(?:hostPath|local)["']?:\s*\{?\s*(?:["']?type["']?:\s*\S+\s+)?["']?path["']?:\s*["']?(\/[\w./-]+)/g
-/** Pods mount other directories, such as /sys or /var/run, to reach the system, and not to store data. */
-const dataDirectory =
-  /^\/(data|srv|mnt|media|home|storage|volumes|opt(?!\/cni)|backup|var\/(data|backup|www|lib\/(postgres|mysql|maria|mongo|redis|minio|influx|grafana|prometheus)))/
+/** Pods mount these to reach the system, or for files that no Linux keeps. Any other path may hold data. */
+const systemDirectory =
+  /^\/(proc|sys|dev|run|tmp|etc|usr|s?bin|lib(64)?|boot|opt\/cni|var\/(run|lock|log|tmp|cache))(\/|$)/
 
-function dataPathsIn({
-  path,
-  text = '',
-}: SiteFile): readonly { readonly path: string; readonly line: number }[] {
+/** The host paths of pods that are sockets or devices, or that every container mounts read-only. */
+function unwrittenPaths(value: unknown): readonly unknown[] {
+  if (!isRecord(value)) return Array.isArray(value) ? value.flatMap(unwrittenPaths) : []
+  const mounts = recordsIn(value['containers'], value['initContainers']).flatMap((one) =>
+    recordsIn(one['volumeMounts']),
+  )
+  const own = recordsIn(value['volumes']).flatMap(({ name, hostPath }) => {
+    const uses = mounts.filter((one) => one['name'] === name)
+    const isReadOnly = uses.length > 0 && uses.every(({ readOnly }) => readOnly === true)
+    return isRecord(hostPath) && (isReadOnly || /Socket|Device/.test(String(hostPath['type'])))
+      ? [hostPath['path']]
+      : []
+  })
+  return [
+    ...own,
+    ...['items', 'spec', 'template', 'jobTemplate'].flatMap((key) => unwrittenPaths(value[key])),
+  ]
+}
+
+function recordsIn(...lists: readonly unknown[]): readonly Readonly<Record<string, unknown>>[] {
+  return lists.flat().filter(isRecord)
+}
+
+function dataPathsIn(file: SiteFile): readonly { readonly path: string; readonly line: number }[] {
+  const { path, text = '' } = file
   const found = (pattern: RegExp): readonly { path: string; line: number; document: string }[] =>
     [...text.matchAll(pattern)].map(({ 0: whole, 1: place = '', index }) => ({
       path: place,
@@ -93,12 +115,18 @@ function dataPathsIn({
     }))
   if (path.endsWith('.toml.tmpl')) return found(/^root\s*=\s*["'](\/[^"']+)/gm)
   if (!isManifest(path)) return []
+  const isWritten = (place: string, document: string): boolean =>
+    unwrittenPaths(readYaml({ ...file, text: document }, '').documents.map(({ value }) => value)).filter(
+      (one) => one === place,
+    ).length < [...document.matchAll(hostVolume)].filter(([, one]) => one === place).length
   return [
     ...[storageSetting, furtherSetting]
       .flatMap(found)
       .filter(({ document }) => /longhorn|rook|openebs|nodePathMap/i.test(document)),
     ...found(hostVolume).filter(
-      (each) => dataDirectory.test(each.path) || /kind: *PersistentVolume\b/.test(each.document),
+      (each) =>
+        (!systemDirectory.test(each.path) && isWritten(each.path, each.document)) ||
+        /kind: *PersistentVolume\b/.test(each.document),
     ),
   ]
 }

@@ -1,10 +1,10 @@
 import type { VolumeBackup, VolumeChange, VolumeIntent } from '../../../../api/volume-resources.ts'
 import { lastBackup } from '../../../../core/backups/volume-choice.ts'
-import type { LocalVolume } from '../../../../core/model/volumes.ts'
+import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
 import { bytesText } from '../../../../core/status/phrases.ts'
 import { within } from '../../../../system/time.ts'
 import { failure } from '../work.ts'
-import type { Catalog } from './catalog.ts'
+import { backupsIn, type Catalog } from './catalog.ts'
 import { findOffsite } from './offsite.ts'
 import type { Parts } from './parts.ts'
 import { type Provenance, provenanceOf } from './provenance.ts'
@@ -42,7 +42,10 @@ export async function candidatesOf(
   const named = action === 'restore' ? fromVolume : own?.name
   const inTime = (offsite: readonly Copy[], volume?: string): readonly VolumeBackup[] =>
     backupsOf([...survey.copies, ...offsite]).filter(
-      (one) => one.claim === claim && one.takenAt <= at && one.volume === (volume ?? one.volume),
+      (one) =>
+        (one.claim === claim || one.volume === own?.name) &&
+        one.takenAt <= at &&
+        one.volume === (volume ?? one.volume),
     )
   const signedOf = (offsite: readonly Copy[], name: string): readonly Signed[] => {
     const owners = new Map([...survey.copies, ...offsite].map(({ catalog }) => [catalog.id, catalog.owner]))
@@ -56,9 +59,13 @@ export async function candidatesOf(
   const near = signedOf([], named ?? own?.name ?? '')
   const isOptional = !credentials && near.some(({ provenance }) => provenance === 'proven')
   // Only the volume's node is sure to have the last backup: the holders may have been full or down.
-  if (isOptional && survey.directories.some(({ path, peer }) => path === own?.path && peer.name === own.node))
+  if (
+    isOptional &&
+    !peers.wasRestored &&
+    survey.directories.some(({ path, peer }) => path === own?.path && peer.name === own.node)
+  )
     return { backups: provenOf(near, peers.banned), offsite: [], fault: '' }
-  const finding = findOffsite(parts, claim, credentials, signal)
+  const finding = findOffsite(parts, own ? namesOf(own) : [claim], credentials, signal)
   const { copies = [], fault = 'it is not responding' } =
     (await (isOptional ? within(parts.time, offsiteMs, finding) : finding)) ?? {}
   const isOfSite = (name: string): boolean =>
@@ -68,6 +75,30 @@ export async function candidatesOf(
     ).length > 0
   const volume = named ?? chooseVolume(inTime(copies), own?.name, isOfSite)
   return { backups: provenOf(signedOf(copies, volume), peers.banned), offsite: copies, fault }
+}
+
+/** Its claim may have been renamed since its directory was made. */
+function namesOf({ claim, path }: LocalVolume): readonly string[] {
+  return [claim, directoryOf(path).claim]
+}
+
+/** The off-site repositories with a later generation of a volume than the cluster knows, and why there may be more. */
+export async function laterOffsite(
+  parts: Parts,
+  volume: LocalVolume,
+  credentials: VolumeIntent['credentials'],
+  signal: AbortSignal,
+): Promise<{ readonly copies: readonly Copy[]; readonly fault: string }> {
+  const finding = findOffsite(parts, namesOf(volume), credentials, signal)
+  const { copies = [], fault = 'it is not responding' } =
+    (await (credentials ? finding : within(parts.time, offsiteMs, finding))) ?? {}
+  const isLater = ({ catalog }: Copy): boolean =>
+    catalog.volume === volume.name &&
+    !parts.peers.banned.includes(catalog.owner) &&
+    backupsIn(catalog).some(
+      ({ directory }) => directoryOf(directory).generation > directoryOf(volume.path).generation,
+    )
+  return { copies: copies.filter(isLater), fault }
 }
 
 /** Throws unless the last backup that may be genuine is proven: an earlier one would silently lack its writes. */

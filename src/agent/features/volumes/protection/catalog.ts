@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { inOrder } from '../../../../core/backups/volume-choice.ts'
 import type { Crypto } from '../../../../core/model/crypto.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { parseJson } from '../../../../core/model/json.ts'
@@ -9,6 +10,8 @@ import { failure } from '../work.ts'
 export interface Snapshot {
   readonly id: string
   readonly takenAt: number
+  /** Rises with each snapshot of the volume. 0.4.0 writes none. */
+  readonly order?: number | undefined
   /** The seconds that its node had run. */
   readonly clock: number
   readonly bytes: number
@@ -61,6 +64,7 @@ const hash = z.string().regex(/^[0-9a-f]{64}$/)
 const name = z.string().regex(/^[\w./-]{0,320}$/)
 const count = z.int().min(0)
 
+const words = z.record(z.string(), z.string()).optional()
 const envelope = z.object({ text: z.string(), signature: z.string().regex(/^[0-9a-f]{128}$/) })
 const content = z.object({
   owner: name,
@@ -72,11 +76,18 @@ const content = z.object({
   serial: count,
   network: name,
   node: name,
-  shape: z.object({ storageClass: name, capacity: name }),
+  shape: z.object({
+    storageClass: name,
+    capacity: name,
+    accessModes: z.array(name).optional(),
+    labels: words,
+    annotations: words,
+  }),
   snapshots: z.array(
     z.object({
       id: hash,
       takenAt: count.max(2 ** 40),
+      order: count.optional(),
       clock: count,
       bytes: count,
       directory: z.string().regex(directoryPattern),
@@ -116,5 +127,5 @@ export function requireCatalog(signed: string, crypto: Crypto): Catalog {
 }
 
 export function backupsIn({ snapshots }: Pick<Catalog, 'snapshots'>): readonly Snapshot[] {
-  return snapshots.filter(({ kind }) => kind !== 'transit')
+  return inOrder(snapshots).filter(({ kind }) => kind !== 'transit')
 }

@@ -1,12 +1,18 @@
 import { join } from 'node:path'
+import type { VolumeCheck } from '../../../../api/volume-resources.ts'
 import type { Hash, NodeId } from '../../../../core/model/ids.ts'
-import { directoryOf, type LocalVolume, type S3Credentials } from '../../../../core/model/volumes.ts'
+import {
+  directoryOf,
+  type LocalVolume,
+  type OffsiteTarget,
+  type S3Credentials,
+} from '../../../../core/model/volumes.ts'
 import { indexFile, ServedFiles } from '../../../../system/served-files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { ChunkFetcher } from '../../../chunk-fetcher.ts'
 import { failure, type Fault, faultOf, Locks, type Work } from '../work.ts'
 import { backupsIn, type Catalog } from './catalog.ts'
-import { findOffsite, upload } from './offsite.ts'
+import { findOffsite, readBack, upload } from './offsite.ts'
 import type { Parts } from './parts.ts'
 import type { Peer } from './peers.ts'
 import { type FileSource, isLostFile, type Repository } from './repository.ts'
@@ -90,7 +96,7 @@ export class Copies {
       async function* (name) {
         const { copies, fault } = await (outside ??= findOffsite(
           parts,
-          catalog.claim,
+          [catalog.claim],
           credentials,
           work.signal,
         ))
@@ -215,6 +221,66 @@ export class Copies {
         }
       }
       return fault
+    })
+  }
+
+  /** On the owner: reads every off-site copy, repairs it, and reads it again. Throws unless all are intact then. */
+  async verifyOffsite(
+    repository: Repository,
+    credentials: S3Credentials | undefined,
+    work: Work,
+  ): Promise<readonly VolumeCheck[]> {
+    const { claim } = repository.catalog!
+    const targets = this.#parts.targets(credentials)
+    if (targets.length === 0) throw failure('there is no off-site target', 'Set one in `muster.backup`.')
+    const sendAndRead = async (target: OffsiteTarget): ReturnType<typeof readBack> => {
+      const fault = await this.sendOffsite(repository, work)
+      if (fault) throw failure(fault.detail, fault.remedy)
+      return this.#readBack(repository, target, work)
+    }
+    const checks: VolumeCheck[] = []
+    for (const target of targets) {
+      const first = await sendAndRead(target)
+      const { files, damaged } = first.damaged > 0 ? await sendAndRead(target) : first
+      if (damaged > 0)
+        throw failure(
+          `the off-site copy of ${claim} is still damaged after a new upload`,
+          'Check the storage that `muster.backup` names.',
+        )
+      checks.push({ claim, place: target.kind, files, repaired: first.damaged })
+    }
+    return checks
+  }
+
+  /** On the owner, whose key may not read a bucket. The next upload repairs what this finds. */
+  async checkDirectory(repository: Repository, work: Work): Promise<void> {
+    for (const target of this.#parts.targets())
+      if (target.kind === 'directory') await this.#readBack(repository, target, work)
+  }
+
+  #readBack(
+    repository: Repository,
+    target: OffsiteTarget,
+    { signal, report }: Work,
+  ): ReturnType<typeof readBack> {
+    const { crypto, logger } = this.#parts
+    const { claim } = repository.catalog!
+    return this.#uploads.hold([repository.id], signal, async () => {
+      report(`reading the off-site copy of ${claim}`)
+      const result = await readBack(repository, target, { crypto, signal }).catch((error: unknown) => {
+        throw failure(
+          `cannot read the off-site copy of ${claim}: ${faultOf(error).detail}`,
+          'For a bucket, pass a key that may list and read it with --s3-credentials FILE.',
+        )
+      })
+      if (result.damaged === 0) return result
+      const { [target.kind]: _, ...others } = this.#uploaded.get(repository) ?? {}
+      this.#uploaded.set(repository, others)
+      logger.warn(
+        { reason: 'VolumeBackupFailed' },
+        `the off-site copy of ${claim} has missing or damaged files, which are uploaded again`,
+      )
+      return result
     })
   }
 

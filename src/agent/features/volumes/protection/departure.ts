@@ -72,6 +72,8 @@ export class Departure implements Evacuator {
 
   async #list(): Promise<readonly LocalVolume[]> {
     const { inventory } = this.#init
-    return ((await inventory.current()) ?? inventory.known ?? []).filter(({ shape }) => shape)
+    return ((await inventory.current()) ?? inventory.known ?? []).filter(
+      ({ shape, isEphemeral }) => shape && !isEphemeral,
+    )
   }
 }

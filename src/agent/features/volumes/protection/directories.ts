@@ -27,6 +27,9 @@ import { urgentFree } from './store.ts'
 export const stages = ['live', 'staged', 'held', 'aside', 'trash'] as const
 export type Stage = (typeof stages)[number]
 
+/** `clone`: a reflink copy that a backup reads. `moved`: an empty mark that a move has taken all of the directory's data. */
+type Place = Stage | 'clone' | 'moved'
+
 interface Staged {
   readonly snapshot: string
   readonly repository: string
@@ -45,30 +48,48 @@ interface DirectoriesInit {
 }
 
 /** Where the directory that a PersistentVolume calls `path` is at a stage. */
-export function pathAt(stage: Stage, path: string): string {
+export function pathAt(stage: Place, path: string): string {
   return stage === 'live' ? path : join(dirname(path), '.muster', stage, basename(path))
 }
 
 /** The directories of volumes on this node. Every step can be repeated, also after a power cut. */
 export class Directories {
   readonly #init: DirectoriesInit
+  readonly #seen = new Set([defaultStorage])
 
   constructor(init: DirectoriesInit) {
     this.#init = init
   }
 
-  onDisk(stage: Stage, path: string): string {
+  onDisk(stage: Place, path: string): string {
     return join(this.#init.root, pathAt(stage, path))
   }
 
   async list(): Promise<readonly { readonly path: string; readonly stage: Stage }[]> {
-    const parents = (this.#init.volumes() ?? []).flatMap(({ path, shape }) => (shape ? dirname(path) : []))
     const found = []
-    for (const parent of new Set([defaultStorage, ...parents]))
+    for (const parent of this.#parents())
       for (const stage of stages)
         for (const name of await namesIn(dirname(this.onDisk(stage, join(parent, '*')))))
           if (directoryOf(name).volume !== '') found.push({ path: join(parent, name), stage })
     return found
+  }
+
+  /** Those that an earlier agent has left. */
+  async removeClones(): Promise<void> {
+    for (const parent of this.#parents())
+      await this.#init.tools.remove(dirname(this.onDisk('clone', join(parent, '*')))).catch(() => undefined)
+  }
+
+  /** Without the mark, a reset only asks more than it has to. */
+  async markMoved(path: string): Promise<void> {
+    await mkdir(this.onDisk('moved', path), { recursive: true, mode: 0o700 }).catch(() => undefined)
+  }
+
+  async unmark(path: string): Promise<void> {
+    const mark = this.onDisk('moved', path)
+    if (!(await exists(mark))) return
+    await rm(mark, { recursive: true })
+    await syncPath(dirname(mark))
   }
 
   /** Restores a snapshot beside its place. After an earlier one, only the difference is written. */
@@ -112,6 +133,7 @@ export class Directories {
   async place(path: string, earlier?: string): Promise<void> {
     const [live, home] = [this.onDisk('live', path), this.onDisk('staged', path)]
     const staged = await this.#staged(path)
+    await this.unmark(path)
     for (const stage of ['held', 'aside'] as const)
       if (earlier && !(await exists(live))) await move(this.onDisk(stage, earlier), live)
     if (!(await exists(live)))
@@ -132,6 +154,12 @@ export class Directories {
 
   emptyTrash(path: string): Promise<void> {
     return this.#init.tools.remove(this.onDisk('trash', path))
+  }
+
+  /** A node that has left has no list of volumes any more. */
+  #parents(): ReadonlySet<string> {
+    for (const { path, shape } of this.#init.volumes() ?? []) if (shape) this.#seen.add(dirname(path))
+    return this.#seen
   }
 
   async #staged(path: string): Promise<Staged | undefined> {

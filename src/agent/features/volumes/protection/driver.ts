@@ -193,10 +193,10 @@ export class Driver {
     }
     for (const { path, earlier } of items)
       if (!fault) await this.#ask(to.id, 'settle', { path, earlier, step: 'place' }, work).catch(note)
-    for (const { template, path, from } of items) {
+    for (const { template, marks, path, from } of items) {
       work.signal.throwIfAborted()
       await objects.point(template, { node: to.name, path, writer: to.id }, false)
-      if (!from) await objects.createClaim(template).catch(note)
+      if (!from) await objects.createClaim(template, marks).catch(note)
     }
     // The scheduler may have placed one by an outdated copy of the volume.
     await this.#deletePods(items, (node) => node !== to.name)

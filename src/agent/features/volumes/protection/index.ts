@@ -1,18 +1,28 @@
 import { buffer } from 'node:stream/consumers'
 import type { OperationItem, VolumeItem } from '../../../../api/site-resources.ts'
-import type { VolumeBackup, VolumeSelection } from '../../../../api/volume-resources.ts'
+import type {
+  VolumeBackup,
+  VolumeCheck,
+  VolumeCheckRequest,
+  VolumeHolding,
+  VolumeSelection,
+} from '../../../../api/volume-resources.ts'
 import { volumeDefaults } from '../../../../config/backup.ts'
 import { policyOf } from '../../../../core/backups/volume-policy.ts'
 import type { Hash, NodeId } from '../../../../core/model/ids.ts'
+import type { LocalVolume } from '../../../../core/model/volumes.ts'
+import { listed } from '../../../../core/status/phrases.ts'
 import { usage } from '../../../../errors/index.ts'
 import { sha256InPool } from '../../../../system/sha256.ts'
+import { within } from '../../../../system/time.ts'
 import { type Controller, Wakeup } from '../../../runtime/controller.ts'
 import type { Context } from '../../../runtime/feature.ts'
-import { failure, faultOf, Locks, spaceAt, type Work } from '../work.ts'
-import { requireCatalog } from './catalog.ts'
+import { type Evacuator, failure, type Fault, faultOf, Locks, spaceAt, type Work } from '../work.ts'
+import { backupsIn, requireCatalog } from './catalog.ts'
 import { Copies } from './copies.ts'
 import { Departure } from './departure.ts'
 import { Directories } from './directories.ts'
+import { Holdings } from './holdings.ts'
 import { Journal } from './journal.ts'
 import { localSteps } from './local-steps.ts'
 import { type Messages, type Report, schemas, selectionSchema } from './messages.ts'
@@ -30,6 +40,7 @@ import { keepUp } from './upkeep.ts'
 
 /** Below this percentage of free space, the kubelet deletes images. */
 const fillingBelow = 15
+const listMsMax = 5_000
 const measureEveryMs = 900_000
 /** How long a request waits for a server, as while the site starts. */
 const serverMs = 120_000
@@ -52,6 +63,7 @@ export async function startProtection(
     durable: store.path,
     volumes: () => inventory.known,
   })
+  await directories.removeClones()
   const protection = new Protection({
     ...context,
     ...ports,
@@ -75,12 +87,14 @@ export class Protection {
   readonly #copies: Copies
   readonly #surveyor: Surveyor
   readonly #schedule: Schedule
+  readonly #holdings: Holdings
   #sizes: ReadonlyMap<string, { readonly bytes: number; readonly at: number }> = new Map()
 
   constructor(parts: Parts) {
     const { store, peers, signal } = (this.#parts = parts)
     const copies = (this.#copies = new Copies(parts))
     const surveyor = (this.#surveyor = new Surveyor(parts))
+    this.#holdings = new Holdings(parts)
     const taker = new Taker(parts, copies)
     const schedule = (this.#schedule = new Schedule({ ...parts, taker, copies, surveyor }))
     const operations = new Operations(parts, surveyor)
@@ -96,6 +110,12 @@ export class Protection {
         return copies.hold(catalog, work).then(none)
       },
       backUp: ({ volumes }, work) => schedule.request(volumes, work),
+      verify: async ({ volume, credentials }, work) => {
+        const repository = taker.current(volume)
+        if (!repository?.catalog || backupsIn(repository.catalog).length === 0)
+          throw failure('it has no current backup', 'Run `muster volume backup` first.')
+        return copies.verifyOffsite(repository, credentials, work)
+      },
       propose: (intent, work) => operations.propose(intent, work),
       command: (signed, work) => operations.command(signed, work).then(none),
       running: () => new Journal(parts.objects).running(),
@@ -117,7 +137,7 @@ export class Protection {
       loop('volume-survey', 20_000, async () => {
         peers.abortAbandoned()
         await store.tick()
-        await surveyor.take()
+        await this.#holdings.note(await surveyor.take())
       }),
       loop('volume-backups', 10_000, async () => {
         if (await schedule.takeDue(work)) for (const { wakeup } of copiers) wakeup?.wake()
@@ -168,20 +188,52 @@ export class Protection {
     return backupsOf((await this.#surveyor.take()).copies)
   }
 
-  /** One node's failure does not keep the others from their backups. */
-  async backUp(selection: VolumeSelection, work: Work): Promise<readonly VolumeBackup[]> {
-    const { inventory, peers } = this.#parts
+  async #select(selection: VolumeSelection): Promise<readonly LocalVolume[]> {
+    const { inventory } = this.#parts
     const { claims = [], namespace } = selectionSchema.safeParse(selection).data ?? malformed()
     const known = (await inventory.current()) ?? inventory.known ?? []
     const all = known.filter(({ shape, annotations }) => shape && policyOf(annotations).isOn)
     const other = claims.find((claim) => !all.some((one) => one.claim === claim))
     if (other !== undefined)
       throw failure(`${other} has no local-path volume, or its annotation turns backups off`)
-    const wanted = all.filter(
+    return all.filter(
       ({ claim }) =>
         (claims.length === 0 || claims.includes(claim)) &&
         (namespace === undefined || claim.startsWith(`${namespace}/`)),
     )
+  }
+
+  /** One volume's failure does not keep the others from their check. */
+  async verify(
+    { credentials, ...selection }: VolumeCheckRequest,
+    work: Work,
+  ): Promise<readonly VolumeCheck[]> {
+    const { peers } = this.#parts
+    const checks: VolumeCheck[] = []
+    const faults: (Fault & { claim: string })[] = []
+    for (const { name, node, claim } of await this.#select(selection)) {
+      const request = schemas.verify[0].safeParse({ volume: name, credentials }).data ?? malformed()
+      try {
+        const peer = peers.find(node)
+        if (peer === undefined) throw failure('it is stranded or moving')
+        checks.push(...(await peers.ask(peer.id, 'verify', request, work, 20_000)))
+      } catch (error) {
+        faults.push({ ...faultOf(error), claim })
+      }
+    }
+    const [first] = faults
+    if (first)
+      throw failure(
+        `could not verify ${listed(faults.map(({ claim }) => claim))}: ${first.detail}`,
+        first.remedy,
+      )
+    return checks
+  }
+
+  /** One node's failure does not keep the others from their backups. */
+  async backUp(selection: VolumeSelection, work: Work): Promise<readonly VolumeBackup[]> {
+    const { peers } = this.#parts
+    const wanted = await this.#select(selection)
     const asked = [...Map.groupBy(wanted, ({ node }) => node)].map(async ([node, volumes]) => {
       const peer = peers.find(node)
       if (peer === undefined) throw failure(`${volumes[0]?.claim} is stranded or moving`)
@@ -189,7 +241,7 @@ export class Protection {
     })
     await Promise.allSettled(asked)
     const taken = (await Promise.all(asked)).flat()
-    const found = await this.backups()
+    const found = backupsOf((await this.#surveyor.take(patientAttempts)).copies)
     return taken.map(({ catalog: signed, snapshot }) => {
       const catalog = requireCatalog(signed, this.#parts.crypto)
       return found.find((one) => one.snapshot === snapshot) ?? backupOf(catalog, catalog.snapshots.at(-1)!)
@@ -223,8 +275,14 @@ export class Protection {
     throw failure('no server is ready', 'See `muster why`.')
   }
 
-  departure(drainMs: number): Departure {
-    return new Departure({
+  async holdings(): Promise<readonly VolumeHolding[]> {
+    const { inventory, time } = this.#parts
+    const [survey] = await Promise.all([this.#surveyor.take(), within(time, listMsMax, inventory.current())])
+    return this.#holdings.list(survey)
+  }
+
+  departure(drainMs: number): Evacuator {
+    const departure = new Departure({
       ...this.#parts,
       evacuate: (claim, work) => this.askServer('evacuate', { claim, drainMs }, work),
       backUp: async ({ claim, node, path }, work) => {
@@ -233,6 +291,14 @@ export class Protection {
           throw failure(this.#schedule.faultOf(path)?.detail ?? 'no other node has a copy')
       },
     })
+    return {
+      move: (work) => departure.move(work),
+      finish: async (work) => {
+        const warnings = await departure.finish(work)
+        await this.#holdings.note(await this.#surveyor.take(patientAttempts))
+        return warnings
+      },
+    }
   }
 
   /** The files of a repository, still encrypted, each from any node that has it intact. */

@@ -5,6 +5,7 @@ import type { VolumeIntent } from '../../../../api/volume-resources.ts'
 import type { PersistentVolume, VolumePorts } from '../../../../components/volumes.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { isObject, parseJson } from '../../../../core/model/json.ts'
+import type { ClaimMarks } from '../../../../core/model/volumes.ts'
 import { failure, type Fault } from '../work.ts'
 import type { Taken } from './messages.ts'
 
@@ -12,6 +13,8 @@ import type { Taken } from './messages.ts'
 export interface Item {
   readonly claim: string
   readonly template: PersistentVolume
+  /** For a claim that is created again. */
+  readonly marks?: ClaimMarks | undefined
   /** Left out for a new claim. Without `id`, that node does not respond. */
   readonly from?:
     | { readonly node: string; readonly path: string; readonly id?: NodeId | undefined }

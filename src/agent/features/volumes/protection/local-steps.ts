@@ -49,7 +49,10 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
         for (const path of paths) await directories.shift(path, 'live', 'held')
         // A pod may have mounted one just before. None can from here on.
         if (await isUsed()) return null
-        return isSaved ? taker.take(await volumesAt(paths), 'final', work) : []
+        if (!isSaved) return []
+        const taken = await taker.take(await volumesAt(paths), 'final', work)
+        for (const path of paths) await directories.markMoved(path)
+        return taken
       },
     ),
     share: step<'share'>(
@@ -82,6 +85,7 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
           )
         if (wanted === 'discard' && (await directories.shift(path, 'aside', 'trash'))) {
           await directories.emptyTrash(path)
+          await directories.unmark(path)
           logger.info({ reason: 'VolumeDiscarded' }, `deleted the data of ${claim} that was set aside`)
         }
         return null

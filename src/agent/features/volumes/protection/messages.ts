@@ -2,6 +2,7 @@ import { z } from 'zod'
 import type { OperationItem } from '../../../../api/site-resources.ts'
 import type {
   SignedVolumeCommand,
+  VolumeCheck,
   VolumeCommand,
   VolumeIntent,
   VolumeProposal,
@@ -46,6 +47,7 @@ export interface Messages {
   offer: [{ id: string; name: string }, string]
   hold: [{ catalog: string }, null]
   backUp: [{ volumes: readonly string[] }, readonly Taken[]]
+  verify: [{ volume: string; credentials?: VolumeIntent['credentials'] }, readonly VolumeCheck[]]
   // From servers only.
   draft: [{ path: string }, Taken]
   /** Takes directories from their pods, and backs them up if asked. null: a pod still has one. */
@@ -97,6 +99,7 @@ const backup = z.object({
   claim,
   volume: text,
   takenAt: z.int(),
+  order: z.int().optional(),
   bytes: z.int(),
   node: text,
   places: z.array(text),
@@ -146,6 +149,10 @@ export const schemas: {
   offer: [z.object({ id, name: text.regex(repositoryFile) }), text.regex(/^[0-9a-f]{64}$/)],
   hold: [z.object({ catalog: text }), none],
   backUp: [z.object({ volumes: z.array(text) }), z.array(taken)],
+  verify: [
+    z.object({ volume: text, credentials: intent.shape.credentials }),
+    z.array(z.object({ claim, place: text, files: z.int(), repaired: z.int() })),
+  ],
   draft: [z.object({ path }), taken],
   release: [z.object({ paths: z.array(path), isSaved: z.boolean() }), z.array(taken).nullable()],
   share: [z.object({ id, reader: text }), text],

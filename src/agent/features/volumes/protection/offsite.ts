@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { OffsiteTarget, S3Credentials } from '../../../../core/model/volumes.ts'
@@ -6,7 +7,7 @@ import { JsonCache } from '../../../../system/json-cache.ts'
 import { faultOf } from '../work.ts'
 import { type Catalog, catalogBytesMax, readCatalog } from './catalog.ts'
 import type { Parts } from './parts.ts'
-import { type FileSource, lostFile, type Repository } from './repository.ts'
+import { type FileSource, hashOf, lostFile, type Repository } from './repository.ts'
 import type { Copy } from './survey.ts'
 
 // Off-site, a repository is at volumes/NAMESPACE_CLAIM/ID. A bucket gets a complete copy each month, at MONTH-ID, so that
@@ -14,6 +15,49 @@ import type { Copy } from './survey.ts'
 
 function folderOf(claim: string): string {
   return `volumes/${claim.replace('/', '_')}`
+}
+
+function memoryOf(
+  { path }: Repository,
+  { kind }: OffsiteTarget,
+): JsonCache<{ place: string; names: readonly string[] }> {
+  return new JsonCache(join(path, `sent-${kind}.json`))
+}
+
+function isAbsent(error: unknown): boolean {
+  return /ENOENT|ENOTDIR|NoSuchKey/.test(faultOf(error).detail)
+}
+
+/**
+ * Reads back what was uploaded, so that the next upload replaces what is missing or damaged. Throws if the target cannot be
+ * read, which says nothing about the copy.
+ */
+export async function readBack(
+  repository: Repository,
+  target: OffsiteTarget,
+  { crypto, signal }: Pick<Parts, 'crypto' | 'signal'>,
+): Promise<{ readonly files: number; readonly damaged: number }> {
+  const [memory, catalog] = [memoryOf(repository, target), repository.catalog!]
+  const { place = '', names = [] } = (await memory.load()) ?? {}
+  if (!place.startsWith(`${target.address}/`)) return { files: 0, damaged: 1 }
+  const isIntact = async (name: string): Promise<boolean> => {
+    const hash = createHash('sha256')
+    let start = Buffer.alloc(0)
+    for await (const part of target.get(`${place.slice(target.address.length + 1)}/${name}`, signal)) {
+      hash.update(part)
+      if (start.length <= catalogBytesMax) start = Buffer.concat([start, part])
+    }
+    if (name === 'catalog.json') return readCatalog(start.toString(), crypto)?.id === catalog.id
+    return name === 'password.age'
+      ? start.toString('hex') === catalog.sealed
+      : hash.digest('hex') === hashOf(name, catalog)
+  }
+  const damaged = new Set<string>()
+  for (const name of ['catalog.json', ...names])
+    if (!(await isIntact(name).catch((error: unknown) => (isAbsent(error) ? false : Promise.reject(error)))))
+      damaged.add(name)
+  await memory.save({ place, names: names.filter((name) => !damaged.has(name)) })
+  return { files: names.length + 1, damaged: damaged.size }
 }
 
 /** Uploads what a target lacks of a catalog, and then the catalog. It resumes after a failure. */
@@ -26,9 +70,7 @@ export async function upload(
   const month = target.remove ? '' : new Date(time.wallMs()).toISOString().slice(0, 8)
   const folder = `${folderOf(catalog.claim)}/${month}${catalog.id}`
   const place = `${target.address}/${folder}`
-  const memory = new JsonCache<{ place: string; names: readonly string[] }>(
-    join(repository.path, `sent-${target.kind}.json`),
-  )
+  const memory = memoryOf(repository, target)
   const before = await memory.load()
   const sent = new Set(before?.place === place ? before.names : [])
   const wanted = new Set(['password.age', ...(await repository.listed(catalog)).map(([name]) => name)])
@@ -54,10 +96,10 @@ export async function upload(
   }
 }
 
-/** The off-site repositories of a claim, and why a target cannot be read. */
+/** The off-site repositories of these claims, and why a target cannot be read. */
 export async function findOffsite(
   { targets, crypto }: Parts,
-  claim: string,
+  claims: readonly string[],
   credentials: S3Credentials | undefined,
   signal: AbortSignal,
 ): Promise<{ readonly copies: readonly (Copy & { readonly source: FileSource })[]; readonly fault: string }> {
@@ -65,14 +107,15 @@ export async function findOffsite(
   let fault = ''
   const note = (error: unknown): undefined => {
     // A copy has no catalog until it is complete.
-    if (!/ENOENT|ENOTDIR|NoSuchKey/.test(faultOf(error).detail)) fault = faultOf(error).detail
+    if (!isAbsent(error)) fault = faultOf(error).detail
   }
   for (const target of targets(credentials))
-    for (const folder of (await target.folders(folderOf(claim), signal).catch(note)) ?? []) {
-      const source: FileSource = (name) => target.get(`${folderOf(claim)}/${folder}/${name}`, signal)
-      const text = await Promise.try(() => readBody(source('catalog.json'), catalogBytesMax)).catch(note)
-      const catalog = text && readCatalog(text.toString(), crypto)
-      if (catalog?.claim === claim) copies.push({ catalog, place: target.kind, source })
-    }
+    for (const claim of new Set(claims))
+      for (const folder of (await target.folders(folderOf(claim), signal).catch(note)) ?? []) {
+        const source: FileSource = (name) => target.get(`${folderOf(claim)}/${folder}/${name}`, signal)
+        const text = await Promise.try(() => readBody(source('catalog.json'), catalogBytesMax)).catch(note)
+        const catalog = text && readCatalog(text.toString(), crypto)
+        if (catalog?.claim === claim) copies.push({ catalog, place: target.kind, source })
+      }
   return { copies, fault }
 }

@@ -15,6 +15,7 @@ import { sha256 } from '../../../../system/sha256.ts'
 import { awaitTurn } from '../../../operations/turn.ts'
 import { type Controller, type NextPass, Wakeup } from '../../../runtime/controller.ts'
 import { failure, faultOf, type Work } from '../work.ts'
+import { laterOffsite } from './candidates.ts'
 import { pathAt } from './directories.ts'
 import { Driver, stuckMs } from './driver.ts'
 import { describe, Journal, nodesOf, type Operation } from './journal.ts'
@@ -28,6 +29,7 @@ import { type FoundDirectory, patientAttempts, type Surveyor } from './survey.ts
 const readyMs = 180_000
 const retryMs = 2_000
 const followMs = 500
+const offsiteRetryMs = 3_600_000
 const earlierKept = 8
 
 /** A server's part: it plans moves and restores, starts those that an operator has signed, and sees them through. */
@@ -40,6 +42,7 @@ export class Operations implements Controller {
   readonly #surveyor: Surveyor
   readonly #journal: Journal
   readonly #driver: Driver
+  #offsite = { history: '', retryAt: 0 }
   #progress = { mark: '', at: 0 }
 
   constructor(parts: Parts, surveyor: Surveyor) {
@@ -55,6 +58,7 @@ export class Operations implements Controller {
     try {
       if (await this.#driver.drive()) return { afterMs: retryMs }
       await this.#recordWriters()
+      await this.#withdrawOvertaken()
       return await this.#settle()
     } catch (error) {
       if (hasCode(error, 'ERR_NOT_READY')) return { afterMs: retryMs }
@@ -114,7 +118,7 @@ export class Operations implements Controller {
     }
     const last = await this.#idle(work)
     const own = (await inventory.current())?.flatMap((one) =>
-      one.shape && one.node === peers.nameOf(from) ? one.claim : [],
+      one.shape && !one.isEphemeral && one.node === peers.nameOf(from) ? one.claim : [],
     )
     if (own?.includes(claim) === false) return
     // A workload that is not running, such as a CronJob, may need several of them on one node.
@@ -215,8 +219,37 @@ export class Operations implements Controller {
     }
   }
 
+  /** Once after etcd was restored. Anyone who may upload can sign a catalog, so only a voter's word stops pods. */
+  async #withdrawOvertaken(): Promise<void> {
+    const { inventory, peers, time, signal, logger, targets } = this.#parts
+    const { history } = peers
+    if (!peers.wasRestored || !peers.own?.isReady || targets().length === 0) return
+    if (history === this.#offsite.history && time.now() < this.#offsite.retryAt) return
+    const before = await this.#journal.read()
+    const volumes = await inventory.current()
+    if (volumes === undefined || (before && before.phase !== 'done')) return
+    let retryAt = Infinity
+    for (const volume of volumes.filter(({ shape }) => shape)) {
+      const { copies, fault } = await laterOffsite(this.#parts, volume, undefined, signal)
+      if (fault !== '') retryAt = Math.min(retryAt, time.now() + offsiteRetryMs)
+      if (!copies.some(({ catalog }) => peers.hasVoted(catalog.owner))) continue
+      // Its node may return later.
+      retryAt = 0
+      const found = this.#surveyor.last?.directories.find(
+        ({ path, peer, stage }) => path === volume.path && peer.name === volume.node && stage === 'live',
+      )
+      if (found === undefined || (await this.#journal.read())?.id !== before?.id) continue
+      logger.warn(
+        { reason: 'VolumeOutdated' },
+        `stopped the pods of ${volume.claim}, which has later data off-site: run \`muster volume move ${volume.claim}\``,
+      )
+      await this.#apply(found, 'withdraw')
+    }
+    this.#offsite = { history, retryAt }
+  }
+
   async #settle(): Promise<void> {
-    const { inventory, peers, signal } = this.#parts
+    const { inventory } = this.#parts
     const { last } = this.#surveyor
     if (!last?.directories.some((one) => settlingOf(one, inventory.known ?? [], last))) return
     const before = await this.#journal.read()
@@ -225,18 +258,24 @@ export class Operations implements Controller {
     for (const found of survey.directories) {
       const step = settlingOf(found, volumes, survey)
       if (!step || (await this.#journal.read())?.id !== before?.id) continue
-      const request = { path: found.path, step: step === 'withdraw' ? 'set-aside' : step } as const
-      // Before, because nothing is retried once it is set aside. Afterwards, for a pod that has started in between.
-      if (step === 'withdraw') await this.#endPods(found)
-      await peers
-        .ask(found.peer.id, 'settle', request, { signal, report: () => undefined })
-        .catch(() => undefined)
-      if (step === 'withdraw') await this.#endPods(found)
+      await this.#apply(found, step)
     }
   }
 
-  async #endPods({ claim, peer }: FoundDirectory): Promise<void> {
-    const { objects } = this.#parts
+  async #apply(found: FoundDirectory, step: NonNullable<ReturnType<typeof settlingOf>>): Promise<void> {
+    const { peers, signal } = this.#parts
+    const request = { path: found.path, step: step === 'withdraw' ? 'set-aside' : step } as const
+    // Before, because nothing is retried once it is set aside. Afterwards, for a pod that has started in between.
+    if (step === 'withdraw') await this.#endPods(found)
+    await peers
+      .ask(found.peer.id, 'settle', request, { signal, report: () => undefined })
+      .catch(() => undefined)
+    if (step === 'withdraw') await this.#endPods(found)
+  }
+
+  async #endPods({ volume, peer, ...found }: FoundDirectory): Promise<void> {
+    const { objects, inventory } = this.#parts
+    const { claim } = inventory.known?.find(({ name }) => name === volume) ?? found
     for (const pod of await objects.pods([claim]))
       if (pod.claims.includes(claim) && pod.node === peer.name && !pod.isEnding)
         await objects.deletePod(pod, false)

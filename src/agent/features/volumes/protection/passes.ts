@@ -1,11 +1,19 @@
+import { dirname } from 'node:path'
 import { policyOf } from '../../../../core/backups/volume-policy.ts'
 import type { LocalVolume, SnapshotJob, VolumeUser } from '../../../../core/model/volumes.ts'
 import { failure } from '../work.ts'
+import { pathAt } from './directories.ts'
 import type { Hooks } from './hooks.ts'
 import type { Parts } from './parts.ts'
 
 /** Each reads what has changed during the one before. */
 const draftsMax = 3
+/** A pass is repeated if something that was not frozen has written meanwhile. */
+const attemptsMax = 3
+/** A shorter pause is not worth reading the whole volume from a reflink copy. */
+const cloneAboveMs = 2_000
+/** Linux writes a dirty page back after about 30 s. */
+export const writebackSeconds = 120
 
 /** `draft` and `final` are the two passes of a move: while the pods run, and of the directory that it holds. */
 export type Purpose = 'scheduled' | 'requested' | 'draft' | 'final'
@@ -17,72 +25,187 @@ interface Pass {
   readonly snapshots: readonly { readonly id: string; readonly bytes: number }[]
 }
 
-/** Drafts read while the pods run. The last pass, while they are frozen, reads only the files that changed since. */
-export async function takePasses(
-  { tools, logger, time, hooks }: Parts & { readonly hooks: Hooks },
-  volumes: readonly LocalVolume[],
-  jobs: readonly SnapshotJob[],
-  purpose: Purpose,
-  signal: AbortSignal,
-): Promise<Pass> {
-  const second = (): number => Math.floor(time.wallMs() / 1_000)
-  const policies = volumes.map(({ annotations }) => policyOf(annotations))
-  const paused = volumes.filter((_, at) => policies[at]!.pauseSeconds > 0)
-  const stated = paused.filter(({ annotations }) => annotations?.['muster/backup-pause'])
-  const seconds = Math.max(
-    0,
-    ...(stated.length > 0 ? stated : paused).map(({ annotations }) => policyOf(annotations).pauseSeconds),
-  )
-  const claims = volumes.map(({ claim }) => claim).join(', ')
-  const usersOf = async (some: readonly LocalVolume[]): Promise<readonly VolumeUser[]> =>
-    (await tools.users()).filter((user) => some.some(({ name }) => user.volumes.includes(name)))
-  const pass = async (
-    some: readonly SnapshotJob[],
-    users: readonly VolumeUser[],
-    isDraft = false,
-  ): Promise<Pass | undefined> => {
-    const takenAt = second()
-    const snapshots = await tools.snapshot(some, {
-      signal,
-      isDraft,
-      ...(users.length > 0 && { pause: { users, seconds } }),
-    })
-    return snapshots === 'too-slow' ? undefined : { takenAt, snapshots }
+type PassParts = Parts & { readonly hooks: Hooks }
+
+/**
+ * Drafts read while the pods run. The last pass, while they are frozen, reads only the files that changed since. If those
+ * are large, the pods are frozen only for a reflink copy, where the file system has that.
+ */
+export class Passes {
+  readonly #parts: PassParts
+  readonly #volumes: readonly LocalVolume[]
+  readonly #jobs: readonly SnapshotJob[]
+  readonly #signal: AbortSignal
+  readonly #paused: readonly LocalVolume[]
+  readonly #seconds: number
+  readonly #claims: string
+  /** A file that was written since the second `dirtySince` may have changed again without a trace. */
+  #draft: (Pass & { readonly dirtySince: number }) | undefined
+
+  constructor(
+    parts: PassParts,
+    volumes: readonly LocalVolume[],
+    jobs: readonly SnapshotJob[],
+    signal: AbortSignal,
+  ) {
+    this.#parts = parts
+    this.#volumes = volumes
+    this.#jobs = jobs
+    this.#signal = signal
+    this.#claims = volumes.map(({ claim }) => claim).join(', ')
+    this.#paused = volumes.filter((one) => pauseOf(one) > 0)
+    const stated = this.#paused.filter(({ annotations }) => annotations?.['muster/backup-pause'])
+    this.#seconds = Math.max(0, ...(stated.length > 0 ? stated : this.#paused).map(pauseOf))
   }
-  if (purpose === 'draft') return (await pass(jobs, [], true))!
-  let draft: Pass | undefined
-  const next = (): readonly SnapshotJob[] =>
-    jobs.map((job, at) => ({
-      ...job,
-      parent: policies[at]!.rereads ? undefined : (draft?.snapshots[at]!.id ?? job.parent),
-    }))
-  const giveUp = (): Pass => {
-    const error = failure(
-      `the files of ${claims} are too many, or those that change too large, for a pause of ${seconds} s`,
-      'Allow more with the annotation muster/backup-pause, or set that to 0s on every claim of the pod and write a dump in muster/backup-pre.',
+
+  async take(purpose: Purpose): Promise<Pass> {
+    if (purpose === 'draft') return this.#readLoosely(this.#jobs)
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const result = await this.#attempt(
+        purpose,
+        attempt > 0 || (await this.#usersOf(this.#paused)).length > 0,
+      )
+      if (typeof result === 'object') return result
+      if (result === 'too-slow')
+        return this.#giveUp(
+          `the files of ${this.#claims} are too many, or those that change too large, for a pause of ${this.#seconds} s`,
+          'Allow more with the annotation muster/backup-pause, or set that to 0s on every claim of the pod and write a dump in muster/backup-pre.',
+        )
+    }
+    return this.#giveUp(
+      `a new pod, or a program outside the pods, wrote to ${this.#claims} during each of ${attemptsMax} attempts`,
+      'Retry. If its files need not be of one moment, set the annotation muster/backup-pause to 0s.',
     )
-    if (draft === undefined) throw error
-    return { ...draft, error }
   }
-  let needsDraft = (await usersOf(paused)).length > 0
-  for (let round = 0; needsDraft && round < draftsMax; round++) {
-    const [startedAt, takenAt] = [time.now(), second()]
-    const snapshots = []
-    for (const job of next()) snapshots.push(...(await pass([job], [], true))!.snapshots)
-    draft = { takenAt, snapshots }
-    needsDraft = time.now() - startedAt > seconds * 1_000
+
+  async #attempt(purpose: Purpose, needsDraft: boolean): Promise<Pass | 'too-slow' | 'changed'> {
+    const { tools } = this.#parts
+    for (let round = 0; needsDraft && round < draftsMax; round++) {
+      const tookMs = await this.#takeDraft()
+      const isCloned = tookMs > cloneAboveMs && (await this.#canClone())
+      // The first draft reads the changes of an hour. The second shows what a pause would take.
+      const cloned = isCloned && round === 1 ? await this.#readClones() : undefined
+      if (cloned) return cloned
+      needsDraft = tookMs > this.#seconds * 1_000 || (isCloned && round === 0)
+    }
+    // A frozen pass may be faster, so one that was asked for is tried.
+    if (needsDraft && purpose === 'scheduled') return 'too-slow'
+    const jobs = this.#resting(await this.#nextJobs())
+    const { takenAt, result } = await this.#inPause((pause) =>
+      tools.snapshot(jobs, { signal: this.#signal, ...(pause.users.length > 0 && { pause }) }),
+    )
+    return typeof result === 'string' ? result : { takenAt, snapshots: result }
   }
-  // A frozen pass may be faster, so one that was asked for is tried.
-  if (needsDraft && purpose === 'scheduled') return giveUp()
-  return hooks.around(volumes, await usersOf(volumes), async () => {
-    const users = await usersOf(paused)
+
+  /** Returns for how many milliseconds it has read. */
+  async #takeDraft(): Promise<number> {
+    const { tools, time } = this.#parts
+    const jobs = await this.#nextJobs()
+    // The times of files lag behind the clock.
+    const second = this.#second() - 1
+    let dirtySince = second
+    for (const { directory } of jobs)
+      if (!(await tools.flush(directory, second - writebackSeconds))) dirtySince = second - writebackSeconds
     const startedAt = time.now()
-    const result = await pass(next(), users)
-    if (result === undefined) return giveUp()
-    if (users.length > 0)
-      logger.info({ reason: 'VolumePaused' }, `paused the pods of ${claims} for ${time.now() - startedAt} ms`)
-    if ((await usersOf(paused)).some(({ uid }) => !users.some((user) => user.uid === uid)))
-      throw failure(`a pod of ${claims} started during its backup`, 'Retry.')
+    this.#draft = { ...(await this.#readLoosely(jobs)), dirtySince }
+    return time.now() - startedAt
+  }
+
+  async #readLoosely(jobs: readonly SnapshotJob[]): Promise<Pass> {
+    const takenAt = this.#second()
+    return { takenAt, snapshots: await this.#read(jobs, true) }
+  }
+
+  async #read(jobs: readonly SnapshotJob[], isDraft: boolean): Promise<Pass['snapshots']> {
+    const result = await this.#parts.tools.snapshot(jobs, { signal: this.#signal, isDraft })
+    if (typeof result === 'string') throw new Error(`a pass without a pause ended as ${result}`)
     return result
-  })
+  }
+
+  async #canClone(): Promise<boolean> {
+    for (const { directory } of this.#jobs)
+      if (!(await this.#parts.tools.canClone(dirname(pathAt('clone', directory))))) return false
+    return true
+  }
+
+  /** Undefined if the copies have failed. Their files are new to restic, so it reads all of them. */
+  async #readClones(): Promise<Pass | undefined> {
+    const { tools } = this.#parts
+    const jobs = this.#resting(this.#jobs).map((job) => ({ ...job, clone: pathAt('clone', job.directory) }))
+    try {
+      for (const { directory, clone } of jobs) {
+        await tools.remove(clone)
+        // A reflink copy waits for dirty pages.
+        await tools.flush(directory, this.#second() - writebackSeconds)
+      }
+      const { takenAt, result } = await this.#inPause((pause) =>
+        tools.clone(jobs, { pause, signal: this.#signal }),
+      )
+      if (result !== true) return undefined
+      const copies = jobs.map(({ repository, clone }) => ({
+        repository,
+        directory: clone,
+        parent: undefined,
+      }))
+      return { takenAt, snapshots: await this.#read(copies, false) }
+    } finally {
+      for (const { clone } of jobs) await tools.remove(clone)
+    }
+  }
+
+  async #inPause<T>(
+    task: (pause: { users: readonly VolumeUser[]; seconds: number }) => Promise<T>,
+  ): Promise<{ takenAt: number; result: T | 'changed' }> {
+    const { hooks, time, logger } = this.#parts
+    return hooks.around(this.#volumes, await this.#usersOf(this.#volumes), async () => {
+      const users = await this.#usersOf(this.#paused)
+      const [startedAt, takenAt] = [time.now(), this.#second()]
+      const result = await task({ users, seconds: this.#seconds })
+      if (users.length > 0)
+        logger.info(
+          { reason: 'VolumePaused' },
+          `paused the pods of ${this.#claims} for ${time.now() - startedAt} ms`,
+        )
+      const hasNewPod = (await this.#usersOf(this.#paused)).some(
+        ({ uid }) => !users.some((user) => user.uid === uid),
+      )
+      return { takenAt, result: hasNewPod ? 'changed' : result }
+    })
+  }
+
+  async #nextJobs(): Promise<readonly SnapshotJob[]> {
+    const draft = this.#draft
+    const jobs: SnapshotJob[] = []
+    for (const [at, job] of this.#jobs.entries()) {
+      const isTrusted =
+        !policyOf(this.#volumes[at]!.annotations).rereads &&
+        (!draft || (await this.#parts.tools.markChanged(job.directory, draft.dirtySince)))
+      jobs.push({ ...job, parent: isTrusted ? (draft?.snapshots[at]!.id ?? job.parent) : undefined })
+    }
+    return jobs
+  }
+
+  #resting(jobs: readonly SnapshotJob[]): readonly SnapshotJob[] {
+    return jobs.map((job, at) => ({ ...job, mustRest: this.#paused.includes(this.#volumes[at]!) }))
+  }
+
+  #giveUp(detail: string, remedy: string): Pass {
+    const error = failure(detail, remedy)
+    if (this.#draft === undefined) throw error
+    return { ...this.#draft, error }
+  }
+
+  async #usersOf(some: readonly LocalVolume[]): Promise<readonly VolumeUser[]> {
+    return (await this.#parts.tools.users()).filter((user) =>
+      some.some(({ name }) => user.volumes.includes(name)),
+    )
+  }
+
+  #second(): number {
+    return Math.floor(this.#parts.time.wallMs() / 1_000)
+  }
+}
+
+function pauseOf({ annotations }: LocalVolume): number {
+  return policyOf(annotations).pauseSeconds
 }

@@ -107,6 +107,18 @@ export class Peers {
     return plan === undefined ? '' : historyOf(plan.header)
   }
 
+  /** etcd may then have forgotten a move. */
+  get wasRestored(): boolean {
+    return (this.#init.glance().chain.newest?.plan.header.epoch ?? 0) > 0
+  }
+
+  /** Whether a node is or was one of the voters of the active cluster. */
+  hasVoted(id: NodeId): boolean {
+    return this.#init
+      .glance()
+      .chain.headers.some(({ header }) => header.phase === 'active' && header.voters.includes(id))
+  }
+
   find(idOrName: string): Peer | undefined {
     return this.all.find(({ id, name }) => id === idOrName || name === idOrName)
   }

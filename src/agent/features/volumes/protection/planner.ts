@@ -1,6 +1,7 @@
 import { dirname, join } from 'node:path'
 import type { VolumeBackup, VolumeChange, VolumeIntent } from '../../../../api/volume-resources.ts'
 import type { TargetNode } from '../../../../components/volumes.ts'
+import { marksOf } from '../../../../core/backups/claim-marks.ts'
 import { lastBackup, lastTogether } from '../../../../core/backups/volume-choice.ts'
 import { defaultStorage, directoryName, directoryOf } from '../../../../core/model/volumes.ts'
 import { sha256 } from '../../../../system/sha256.ts'
@@ -42,7 +43,7 @@ export async function plan(
   const { intent, id } = request
   const allPods = await objects.pods(intent.claims)
   const nodes = await objects.nodes()
-  const all = await subjectsOf(parts, found, intent, allPods)
+  const all = await subjectsOf(parts, found, intent, allPods, work)
   const kept = all.filter(
     (one) => isInPlace(one) && (intent.action === 'recover' || one.volume?.node === intent.to),
   )
@@ -115,7 +116,9 @@ async function planVolume(
     `pvc-${sha256(id + claim).replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5')}`
   const template = volume ? await objects.template(name) : objects.newTemplate(name, claim, catalog!.shape)
   if (template === undefined) return notYet(`The volume of ${claim} has just been deleted.`)
-  if (!volume) await objects.createClaim(template, true)
+  // A copy under another name must not pass for a part of the original's release.
+  const marks = !volume && claim === catalog!.claim ? marksOf(catalog!.shape) : undefined
+  if (!volume) await objects.createClaim(template, marks, true)
   const generation = 1 + Math.max(lastGeneration(survey, name), directoryOf(volume?.path ?? '').generation)
   const sibling =
     volume ?? parts.inventory.known?.find((one) => one.shape?.storageClass === catalog?.shape.storageClass)
@@ -136,7 +139,7 @@ async function planVolume(
     (copy) => copy.catalog.id === catalog?.id && copy.holder === catalog.owner,
   )
   return {
-    item: { claim, template, from, source, ...place },
+    item: { claim, template, marks, from, source, ...place },
     change: {
       claim,
       from: from?.node ?? '',

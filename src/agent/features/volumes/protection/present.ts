@@ -59,7 +59,7 @@ export function presentVolumes(items: readonly VolumeItem[], situation: Situatio
 }
 
 function protectionOf(
-  { node, createdAt, annotations }: LocalVolume,
+  { node, path, createdAt, annotations }: LocalVolume,
   backups: readonly VolumeBackup[],
   fault: Fault | undefined,
   { now, isAlone }: Situation,
@@ -71,14 +71,25 @@ function protectionOf(
   if (fault) return unprotected(fault.detail, fault.remedy)
   if (mistakes.length > 0)
     return unprotected(`its annotation ${mistakes[0]}`, 'Correct it. Until then, the default applies.')
-  const recent = backups.filter(({ takenAt }) => now - takenAt < 2 * everySeconds + graceSeconds)
+  // A backup from before a move or a restore is of other data.
+  const own = backups.filter(({ directory }) => directory === directoryOf(path).name)
+  if ((lastBackup(own)?.takenAt ?? 0) > now + graceSeconds)
+    return unprotected(
+      'its last backup is dated in the future',
+      'Correct the clock of its node, and run `muster volume backup`.',
+    )
+  const recent = own.filter(
+    ({ takenAt }) => takenAt <= now + graceSeconds && now - takenAt < 2 * everySeconds + graceSeconds,
+  )
   if (recent.some(({ places }) => places.some((place) => place !== node))) return { protection: 'protected' }
   if (recent.length > 0 && isAlone) return { protection: 'local' }
-  if (now - createdAt < graceSeconds) return { protection: 'pending' }
+  if (Math.abs(now - createdAt) < graceSeconds) return { protection: 'pending' }
   if (recent.length > 0)
     return unprotected(
       'no other reachable node has a recent backup',
       'Bring the other nodes back. Each needs restic.',
     )
+  if (own.length === 0 && backups.length > 0)
+    return unprotected('it has had no backup since it was moved or restored')
   return unprotected(backups.length === 0 ? 'it has no backup' : 'its backup is overdue')
 }

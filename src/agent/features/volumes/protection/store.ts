@@ -91,7 +91,10 @@ export class RepositoryStore {
   async room(need: 'routine' | 'urgent'): Promise<number> {
     const { keepFree, share } = this.#init.settings
     const { total, spare } = await spaceAt(this.path, need === 'urgent' ? urgentFree(keepFree) : keepFree)
-    const used = this.all.reduce((sum, { bytes, notes }) => sum + (notes.isReplaced ? 0 : bytes), 0)
+    const used = this.all.reduce(
+      (sum, one) => sum + (one.notes.isReplaced || carriesMove(one) ? 0 : one.bytes),
+      0,
+    )
     return need === 'urgent' ? spare : Math.min(spare, (total * share) / 100 - used)
   }
 
@@ -107,6 +110,12 @@ export class RepositoryStore {
       `Free ${bytesText(lack)} or more, or change muster.volumes.disk_share and keep_free.`,
     )
   }
+}
+
+/** Such a repository has no backups, and is deleted after the move. */
+function carriesMove({ catalog }: Repository): boolean {
+  const { snapshots = [] } = catalog ?? {}
+  return snapshots.some(({ isDraft }) => isDraft) && snapshots.every(({ kind }) => kind === 'transit')
 }
 
 export function isOutOfRoom({ detail }: Fault): boolean {

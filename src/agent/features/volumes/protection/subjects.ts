@@ -3,7 +3,8 @@ import type { ClaimingPod } from '../../../../components/volumes.ts'
 import { policyOf, sharingPods } from '../../../../core/backups/volume-policy.ts'
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
 import { notYet } from '../../../api/respond.ts'
-import { failure } from '../work.ts'
+import { failure, type Work } from '../work.ts'
+import { laterOffsite } from './candidates.ts'
 import type { Parts } from './parts.ts'
 import { type Evidence, isHandedOver, provenanceOf } from './provenance.ts'
 import { backupsOf, type FoundDirectory, lastGeneration, type Survey } from './survey.ts'
@@ -31,11 +32,13 @@ export function hasBackupsOn({ volume }: Subject): boolean {
 
 /** A pod runs where all of its volumes are, so they move together. */
 export async function subjectsOf(
-  { inventory, objects, peers }: Parts,
+  parts: Parts,
   survey: Survey,
   intent: VolumeIntent,
   pods: readonly ClaimingPod[],
+  work: Work,
 ): Promise<readonly Subject[]> {
+  const { inventory, objects, peers } = parts
   const volumes = (await inventory.current()) ?? notYet('The Kubernetes API is not responding.')
   const isRestore = intent.action === 'restore'
   const isLocal = (claim: string): boolean => volumes.some((one) => one.claim === claim)
@@ -67,7 +70,11 @@ export async function subjectsOf(
     if (name !== undefined && !volume?.shape)
       throw failure(`${claim} is not a \`local\` volume of local-path`, 'Copy its data by hand.')
     const isReplaced = isRestore && intent.claims.includes(origin)
-    const current = volume && !isReplaced ? currentData(survey, volume) : undefined
+    const found = volume && !isReplaced ? currentData(survey, volume) : undefined
+    const current =
+      volume && found && !(await isOvertaken(parts, { ...volume, path: found.path }, intent, work))
+        ? found
+        : undefined
     const earlier = volume && !current && intent.action === 'move' ? earlierData(survey, volume) : undefined
     const subject = { claim, origin, volume, data: current ?? earlier, isEarlier: earlier !== undefined }
     if (subject.data && !isInPlace(subject) && subject.data.peer.id !== intent.fromNode)
@@ -75,6 +82,20 @@ export async function subjectsOf(
     subjects.push(subject)
   }
   return subjects
+}
+
+/** After a disaster, only the off-site target may know that the volume has moved on from this directory. */
+async function isOvertaken(
+  parts: Parts,
+  volume: LocalVolume,
+  { action, credentials, fromNode }: VolumeIntent,
+  { signal, report }: Work,
+): Promise<boolean> {
+  if (!parts.peers.wasRestored) return false
+  const { copies, fault } = await laterOffsite(parts, volume, credentials, signal)
+  if (fault !== '' && action === 'recover')
+    report(`cannot check for later data of ${volume.claim} off-site (see --s3-credentials): ${fault}`)
+  return copies.some(({ catalog: { owner } }) => owner === (fromNode ?? owner))
 }
 
 /** The pods would follow the directory to its node, and their Secrets with them. */

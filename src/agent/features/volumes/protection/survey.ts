@@ -84,24 +84,28 @@ export class Surveyor {
 
 export function backupOf(
   { id: repository, claim, volume, node }: Catalog,
-  { id, takenAt, bytes, directory }: Snapshot,
+  { id, takenAt, order, bytes, directory }: Snapshot,
 ): VolumeBackup {
-  return { claim, volume, takenAt, bytes, node, places: [], repository, snapshot: id, directory }
+  return { claim, volume, takenAt, order, bytes, node, places: [], repository, snapshot: id, directory }
 }
 
 /** The newest first. */
 export function backupsOf(copies: readonly Copy[]): readonly VolumeBackup[] {
   const found = new Map<string, VolumeBackup>()
-  for (const { catalog, place, isDamaged, offsite = {} } of copies)
-    for (const snapshot of backupsIn(catalog)) {
+  for (const { catalog, place, isDamaged, offsite = {} } of copies) {
+    const all = backupsIn(catalog)
+    for (const [at, snapshot] of all.entries()) {
       const key = catalog.id + snapshot.id
-      const outside = Object.keys(offsite).filter((kind) => offsite[kind]! >= snapshot.takenAt)
+      const outside = Object.keys(offsite).filter(
+        (kind) => at <= all.findIndex(({ takenAt }) => takenAt === offsite[kind]),
+      )
       const places = [
         ...new Set([...(found.get(key)?.places ?? []), isDamaged ? `${place} (damaged)` : place, ...outside]),
       ].toSorted()
       found.set(key, { ...backupOf(catalog, snapshot), places })
     }
-  return [...found.values()].toSorted((a, b) => b.takenAt - a.takenAt)
+  }
+  return [...found.values()].toSorted((a, b) => b.order! - a.order!)
 }
 
 /** The directories of a volume that pods may have written to, as disks and backups show. */

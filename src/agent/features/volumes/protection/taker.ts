@@ -2,23 +2,22 @@ import { randomBytes } from 'node:crypto'
 import { readFile, rename } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { wrapFileKey } from '../../../../components/volumes.ts'
+import { inOrder } from '../../../../core/backups/volume-choice.ts'
 import { daySeconds, policyOf, retained } from '../../../../core/backups/volume-policy.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import type { LocalVolume, OpenRepository, SnapshotJob } from '../../../../core/model/volumes.ts'
 import { exists, syncPath } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { failure, faultOf, watched, type Work } from '../work.ts'
-import { backupsIn, repositoryId, type Snapshot } from './catalog.ts'
+import { repositoryId, type Snapshot } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import { Hooks } from './hooks.ts'
 import type { Taken } from './messages.ts'
 import type { Parts } from './parts.ts'
-import { type Purpose, takePasses } from './passes.ts'
+import { Passes, type Purpose, writebackSeconds } from './passes.ts'
 import { isLostFile, type Repository } from './repository.ts'
 
 const roomCheckMs = 1_000
-/** Linux writes a dirty page back after about 30 s. */
-const writebackSeconds = 120
 
 /** Writes this node's own repositories. In a volume, it changes only access times. Callers hold the locks of the volumes. */
 export class Taker {
@@ -38,14 +37,17 @@ export class Taker {
 
   /**
    * The repository that gets a volume's backups: one that exactly the current operator keys open, and only current nodes.
-   * Any ban ends it, because an operator may have passed its password on while this node was down.
+   * Any ban ends it, because an operator may have passed its password on while this node was down. So does a
+   * new name of the claim, under which it must be found off-site.
    */
   current(volume: string): Repository | undefined {
-    const { store, self, peers } = this.#parts
+    const { store, self, peers, inventory } = this.#parts
+    const claim = inventory.known?.find(({ name }) => name === volume)?.claim
     return store.all.find(
       ({ catalog, notes }) =>
         catalog?.volume === volume &&
         catalog.owner === self &&
+        catalog.claim === (claim || catalog.claim) &&
         catalog.operators.join() === peers.operators.join() &&
         peers.banned.every((id) => notes.banned?.includes(id)) &&
         notes.readers?.every((id) => peers.find(id)),
@@ -82,7 +84,7 @@ export class Taker {
       if (last?.kind !== 'transit' && last?.takenAt === Math.floor(time.wallMs() / 1_000))
         await time.sleep(1_000 - (time.wallMs() % 1_000))
       repositories.push(repository)
-      const parent = (await this.#mayTrustTimes(volume, directory, purpose)) ? last?.id : undefined
+      const parent = (await this.#mayTrustTimes(volume, directory, purpose, last)) ? last?.id : undefined
       jobs.push({ repository: await this.open(repository), directory, parent })
     }
     const checkRoom = async (): Promise<void> => {
@@ -91,22 +93,27 @@ export class Taker {
     }
     try {
       const pass = await watched({ time, everyMs: roomCheckMs, signal: work.signal }, checkRoom, (signal) =>
-        takePasses({ ...this.#parts, hooks: this.#hooks }, volumes, jobs, purpose, signal),
+        new Passes({ ...this.#parts, hooks: this.#hooks }, volumes, jobs, signal).take(purpose),
       )
       const taken: Taken[] = []
       for (const [at, volume] of volumes.entries()) {
         const { id, bytes } = pass.snapshots[at]!
         const isBackup = purpose !== 'draft' && !pass.error && policyOf(volume.annotations).isOn
-        const catalog = await this.#publish(repositories[at]!, {
-          id,
-          // The holes of sparse files need no room in a restore.
-          bytes: Math.min(bytes, (await tools.sizeOf(jobs[at]!.directory)) || bytes),
-          takenAt: pass.takenAt,
-          clock: store.clock,
-          directory: basename(volume.path),
-          kind: isBackup ? (purpose === 'scheduled' ? purpose : 'requested') : 'transit',
-          ...(purpose === 'draft' && { isDraft: true }),
-        })
+        const catalog = await this.#publish(
+          repositories[at]!,
+          {
+            id,
+            // The holes of sparse files need no room in a restore.
+            bytes: Math.min(bytes, (await tools.sizeOf(jobs[at]!.directory)) || bytes),
+            takenAt: pass.takenAt,
+            order: Math.max(pass.takenAt, this.#lastOrder(volume.name) + 1),
+            clock: store.clock,
+            directory: basename(volume.path),
+            kind: isBackup ? (purpose === 'scheduled' ? purpose : 'requested') : 'transit',
+            ...(purpose === 'draft' && { isDraft: true }),
+          },
+          volume.shape,
+        )
         taken.push({ catalog, snapshot: id })
         if (purpose === 'draft') this.#draftedAt.set(volume.name, pass.takenAt)
       }
@@ -165,14 +172,29 @@ export class Taker {
   }
 
   /**
-   * A write through mmap changes a file's times only if its page was clean. So a move's draft reads every file, and its
-   * final pass also those that may have had dirty pages then.
+   * A write through mmap changes a file's times only if its page was clean. So a backup also reads the files that may
+   * have had dirty pages during its parent. A move's draft reads every file.
    */
-  async #mayTrustTimes({ name }: LocalVolume, directory: string, purpose: Purpose): Promise<boolean> {
-    if (purpose !== 'final') return purpose !== 'draft'
-    const draftedAt = this.#draftedAt.get(name)
-    this.#draftedAt.delete(name)
-    return draftedAt !== undefined && this.#parts.tools.markChanged(directory, draftedAt - writebackSeconds)
+  async #mayTrustTimes(
+    { name }: LocalVolume,
+    directory: string,
+    purpose: Purpose,
+    parent: Snapshot | undefined,
+  ): Promise<boolean> {
+    const { tools, time } = this.#parts
+    const since = purpose === 'final' ? this.#draftedAt.get(name) : parent?.takenAt
+    if (purpose === 'final') this.#draftedAt.delete(name)
+    if (purpose === 'draft' || since === undefined || since > time.wallMs() / 1_000) return false
+    return tools.markChanged(directory, since - writebackSeconds)
+  }
+
+  /** Over all of this node's repositories of the volume. Those of other nodes are of other generations. */
+  #lastOrder(volume: string): number {
+    const { store, self } = this.#parts
+    const own = store.all.flatMap(({ catalog }) =>
+      catalog?.volume === volume && catalog.owner === self ? inOrder(catalog.snapshots) : [],
+    )
+    return Math.max(0, ...own.map(({ order }) => order))
   }
 
   async #create({ name: volume, claim, shape }: LocalVolume, { signal }: Work): Promise<Repository> {
@@ -206,13 +228,20 @@ export class Taker {
     return repository
   }
 
-  async #publish(repository: Repository, added?: Snapshot): Promise<string> {
+  async #publish(
+    repository: Repository,
+    added?: Snapshot,
+    shape = repository.catalog!.shape,
+  ): Promise<string> {
     const { store, crypto, peers } = this.#parts
     const before = repository.catalog!
-    const all = [...before.snapshots, ...(added ? [added] : [])]
-    const kept = retained(backupsIn({ snapshots: all }), store.clock)
+    const all = inOrder([...before.snapshots, ...(added ? [added] : [])])
+    const kept = retained(
+      all.filter(({ kind }) => kind !== 'transit'),
+      store.clock,
+    )
     const draft = all.findLast(({ isDraft, clock }) => isDraft && store.clock - clock < daySeconds)
     const snapshots = all.filter((one) => kept.includes(one) || one === draft || one === all.at(-1))
-    return (await repository.publish({ ...before, network: peers.network, snapshots }, crypto)).signed
+    return (await repository.publish({ ...before, network: peers.network, shape, snapshots }, crypto)).signed
   }
 }

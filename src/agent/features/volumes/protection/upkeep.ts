@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { byLineage } from '../../../../core/backups/volume-choice.ts'
 import { daySeconds, hourSeconds, monthSeconds, weekSeconds } from '../../../../core/backups/volume-policy.ts'
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
 import { failure, faultOf, type Work } from '../work.ts'
@@ -47,7 +48,7 @@ export function isSuperseded(
       other.id !== catalog.id &&
       (holder !== owner || nodes.length === 1) &&
       heir?.directory === directoryOf(volume.path).name &&
-      heir.takenAt > (last?.takenAt ?? 0)
+      (last === undefined || byLineage(heir, last) < 0)
     )
   })
 }
@@ -77,10 +78,27 @@ async function expire(
   const isUnused = catalog === undefined || isTransit || isSuperseded(catalog, volumes, survey)
   const unusedSince = isUnused ? (notes.unusedSince ?? store.clock) : undefined
   if (unusedSince !== notes.unusedSince) await repository.note({ unusedSince })
-  if (unusedSince === undefined || store.clock - unusedSince < (isTransit ? weekSeconds : monthSeconds))
-    return false
+  const keptSeconds = isTransit ? (hasArrived(catalog, volumes, survey) ? 0 : weekSeconds) : monthSeconds
+  if (unusedSince === undefined || store.clock - unusedSince < keptSeconds) return false
   await remove(parts, repository)
   return true
+}
+
+/** Whether the move that a repository has carried is over, and its target has the data. */
+function hasArrived(
+  { volume, snapshots }: Catalog,
+  volumes: readonly LocalVolume[],
+  { directories }: Survey,
+): boolean {
+  const now = volumes.find(({ name }) => name === volume)
+  const found = directories.find(
+    ({ path, peer, stage }) => path === now?.path && peer.name === now.node && stage === 'live',
+  )
+  return (
+    found !== undefined &&
+    snapshots.length > 0 &&
+    snapshots.every(({ directory }) => directoryOf(directory).generation < found.generation)
+  )
 }
 
 async function remove({ store, logger }: Parts, repository: Repository): Promise<void> {
@@ -113,6 +131,7 @@ async function maintain(
     const check = { ...work, signal: AbortSignal.any([work.signal, moving]) }
     await copies.complete(catalog, check, { need: 'urgent', isThorough: isCheckDue })
     if (isCheckDue && isCurrent) await restoreOnTrial(parts, repository, catalog, check)
+    if (isCheckDue && isCurrent) await copies.checkDirectory(repository, check)
   } catch (error) {
     work.signal.throwIfAborted()
     if (moving.aborted) return
