@@ -53,6 +53,7 @@ import type {
   VolumeList,
 } from './site-resources.ts'
 import type {
+  OtherStorageList,
   SignedVolumeCommand,
   VolumeBackup,
   VolumeBackupList,
@@ -127,6 +128,8 @@ export interface Routes {
   'GET /v1/volumes/backups': Call<VolumeBackupList>
   /** Backs up volumes now, and waits for the copies. */
   'POST /v1/volumes/backups': Stream<VolumeEvent<readonly VolumeBackup[]>, VolumeSelection>
+  /** Where else pods can keep data. Only a server can tell. */
+  'GET /v1/volumes/others': Call<OtherStorageList>
   /** The data of volumes on this node's disk, and whether other nodes have it. */
   'GET /v1/volumes/holdings': Call<VolumeHoldingList>
   /** Reads the off-site copies of volumes, and repairs them. */

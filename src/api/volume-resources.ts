@@ -138,3 +138,12 @@ export type VolumeEvent<Result = null> =
   | { readonly kind: 'Done'; readonly result: Result }
   | { readonly kind: 'Heartbeat' }
   | ErrorResource
+
+/** Where else pods can keep data: writable host paths, and the claims of other provisioners. muster saves none of it. */
+export interface OtherStorageList extends Resource<'OtherStorageList'> {
+  readonly items: readonly {
+    readonly kind: 'hostPath' | 'claim'
+    readonly namespace: string
+    readonly name: string
+  }[]
+}

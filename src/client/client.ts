@@ -28,6 +28,7 @@ import type {
   VolumeList,
 } from '../api/site-resources.ts'
 import type {
+  OtherStorageList,
   VolumeBackup,
   VolumeBackupList,
   VolumeCheck,
@@ -504,6 +505,11 @@ export class MusterClient {
   async verifyVolumes(which: VolumeCheckRequest, options?: RequestOptions): Promise<readonly VolumeCheck[]> {
     const { verifyVolumes } = await import('./volume-data.ts')
     return verifyVolumes(this.#session(options), which)
+  }
+
+  /** Where else pods can keep data, which muster does not save. On a worker, it rejects with ERR_NOT_READY. */
+  otherStorage(options?: RequestOptions): Promise<OtherStorageList> {
+    return this.#session(options).call('GET /v1/volumes/others')
   }
 
   /** The data of volumes on this node's disk, and whether other nodes have it. */

@@ -203,7 +203,14 @@ export async function discardVolume(
   )
   if (aside.length === 0) return []
   const lines = aside.map((one) => ['Delete', `${one.path} on ${one.node}, permanently`] as const)
-  await session.confirm({ action: 'volume', nodes: [], addresses: [], settings: {}, text: reviewText(lines) })
+  const isSaved = items.some(
+    (one) => one.claim === claim && one.state === 'available' && one.protection === 'protected',
+  )
+  const text = reviewText([
+    ...lines,
+    !isSaved && ['Warning', `${claim} has no protected volume now, so this may be the only way back.`],
+  ])
+  await session.confirm({ action: 'volume', nodes: [], addresses: [], settings: {}, text })
   for (const one of aside) await submit(session, { kind: 'discard', node: one.node, path: one.path })
   return aside
 }

@@ -153,3 +153,22 @@ it('keeps no annotation of a claim in its backups that may hold a secret', async
     true,
   ])
 })
+
+it('lists the other places that pods write to, each once', async () => {
+  const volumes = [
+    ...['/var/lib/till', '/run/x', '/srv/fonts'].map((one) => ({ name: one, hostPath: { path: one } })),
+    ...['db', 'nfs'].map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } })),
+  ]
+  const volumeMounts = volumes.map((one) => ({ name: one.name, readOnly: one.name === '/srv/fonts' }))
+  const pod = {
+    metadata: { namespace: 'shop' },
+    spec: { nodeName: 'h2', volumes, containers: [{ volumeMounts }] },
+  }
+  const all = new Volumes(layoutUnder(''), {
+    ask: async () => ({ status: 200, body: { items: [pod, pod] } }),
+  })
+  expect(await all.others([{ name, path, claim: 'shop/db', node: 'h2', createdAt: 0 }])).toMatchObject([
+    { name: '/var/lib/till' },
+    { name: 'nfs' },
+  ])
+})

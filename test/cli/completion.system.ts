@@ -19,7 +19,18 @@ describe('completion', () => {
     ['muster st', ['start', 'status', 'stick']],
     [
       'muster get ',
-      ['addresses', 'conditions', 'controllers', 'machines', 'members', 'nodes', 'peers', 'plan', 'volumes'],
+      [
+        'addresses',
+        'conditions',
+        'controllers',
+        'machines',
+        'members',
+        'nodes',
+        'operations',
+        'peers',
+        'plan',
+        'volumes',
+      ],
     ],
     ['muster status --w', ['--watch']],
     [

@@ -1,10 +1,16 @@
 import { basename, dirname, join } from 'node:path'
 import { marksOf } from '../../core/backups/claim-marks.ts'
 import { isObject, parseJson } from '../../core/model/json.ts'
-import { directoryOf, directoryPattern, type LocalVolume } from '../../core/model/volumes.ts'
+import {
+  directoryOf,
+  directoryPattern,
+  type LocalVolume,
+  type OtherStorage,
+  systemDirectory,
+} from '../../core/model/volumes.ts'
 import { exists, namesIn } from '../../system/files.ts'
 import type { KubeApi } from './kube-api.ts'
-import type { KubeObject } from './kube-objects.ts'
+import { hasFinished, type KubeObject, listAll } from './kube-objects.ts'
 import type { K3sLayout } from './layout.ts'
 
 /** How this node's disk differs from the cluster's list. */
@@ -96,6 +102,16 @@ export class Volumes {
     }
   }
 
+  /** On a server: what running pods mount writably besides these volumes. Undefined if the API does not respond. */
+  async others(known: readonly LocalVolume[]): Promise<readonly OtherStorage[] | undefined> {
+    const pods = await listAll((path) => this.#api.ask('server', { path }), '/api/v1/pods')
+    const found = pods
+      ?.filter((pod) => !hasFinished(pod))
+      .flatMap(storageOf)
+      .filter(({ namespace, name }) => !known.some(({ claim }) => claim === `${namespace}/${name}`))
+    return found && [...new Map(found.map((one) => [JSON.stringify(one), one])).values()]
+  }
+
   /** Compares the list with the disk of this node, which has this name. */
   async inspect(volumes: readonly LocalVolume[], node: string): Promise<DiskFindings> {
     const { root, data } = this.#layout
@@ -149,6 +165,31 @@ export class Volumes {
     const answer = await this.#api.ask(as, { path: configMap })
     return (answer?.body as { readonly data?: { readonly volumes?: string } } | undefined)?.data?.volumes
   }
+}
+
+interface MountingPod {
+  readonly nodeName?: string
+  readonly containers?: readonly {
+    readonly volumeMounts?: readonly { readonly name: string; readonly readOnly?: boolean }[]
+  }[]
+  readonly initContainers?: MountingPod['containers']
+  readonly volumes?: readonly {
+    readonly name: string
+    readonly hostPath?: { readonly path: string; readonly type?: string }
+    readonly persistentVolumeClaim?: { readonly claimName: string }
+  }[]
+}
+
+function storageOf({ metadata: { namespace = '' }, spec }: KubeObject): readonly OtherStorage[] {
+  const { nodeName, containers = [], initContainers = [], volumes = [] } = (spec ?? {}) as MountingPod
+  const mounts = [...containers, ...initContainers].flatMap(({ volumeMounts = [] }) => volumeMounts)
+  return volumes.flatMap(({ name, hostPath, persistentVolumeClaim: claim }): readonly OtherStorage[] => {
+    if (!nodeName || !mounts.some((one) => one.name === name && !one.readOnly)) return []
+    if (claim) return [{ kind: 'claim', namespace, name: claim.claimName }]
+    const holdsData =
+      hostPath && !systemDirectory.test(hostPath.path) && !/Socket|Device/.test(hostPath.type ?? '')
+    return holdsData ? [{ kind: 'hostPath', namespace, name: hostPath.path }] : []
+  })
 }
 
 export function localVolumeOf({

@@ -41,8 +41,10 @@ save_all() {
   return "$status"
 }
 
-# A file that is dated more than a minute ahead was written under a wrong clock, and not just now.
+# A file that is dated more than a minute ahead was written under a wrong clock, and not just now. Without GNU find,
+# the backup is taken unchecked.
 have_rested() {
+  find "$groups" -newerct '1 minute' >/dev/null 2>&1 || return 0
   while [ $# -gt 0 ]; do
     if [ "$5" = rest ]; then
       changed=$(find "$3" -cnewer "$groups" ! -newerct '1 minute' -print -quit) && [ -z "$changed" ] || return 1

@@ -57,6 +57,11 @@ export const volumeCommands: readonly Command[] = [
         return printBackups(invocation, (await client.volumeBackups(words[0], optionsOf(invocation))).items)
       const list = await client.volumes(optionsOf(invocation))
       await printResource(terminal, formatOf(invocation), list, (view) => volumesText(list, view))
+      const others = await client.otherStorage(optionsOf(invocation)).catch(() => undefined)
+      for (const { kind, namespace, name } of others?.items ?? [])
+        terminal.stderr.write(
+          `warning: muster does not back up the ${kind} ${JSON.stringify(name)} in the namespace ${namespace}. Use a local-path claim, or save it with another tool.\n`,
+        )
     },
   },
   {

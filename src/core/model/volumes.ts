@@ -11,6 +11,10 @@ export const nowhere = 'moving.muster.invalid'
 export const directoryPattern: RegExp =
   /^(pvc-[0-9a-f-]{36})_([a-z0-9-]+)_([a-z0-9.-]+)(?:_(\d{1,9})-[0-9a-f]{8})?$/
 
+/** Pods mount these to reach the system, or for files that no Linux keeps. Any other path may hold data. */
+export const systemDirectory: RegExp =
+  /^\/(proc|sys|dev|run|tmp|etc|usr|s?bin|lib(64)?|boot|opt\/cni|var\/(run|lock|log|tmp|cache))(\/|$)/
+
 export interface VolumeDirectory {
   readonly name: string
   readonly volume: string
@@ -63,6 +67,14 @@ export interface LocalVolume {
   readonly annotations?: Readonly<Record<string, string>>
   /** The id of the node that each of its last generations was on. Servers record it, and a name may be reused. */
   readonly writers?: Readonly<Record<number, string>>
+}
+
+/** A place other than a local volume where pods can keep data. */
+export interface OtherStorage {
+  readonly kind: 'hostPath' | 'claim'
+  readonly namespace: string
+  /** The path, or the name of the claim. */
+  readonly name: string
 }
 
 export interface OpenRepository {

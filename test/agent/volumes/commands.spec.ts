@@ -4,7 +4,7 @@ import { streamLines } from '../../../src/agent/api/respond.ts'
 import type { VolumeChange } from '../../../src/api/volume-resources.ts'
 import { leave } from '../../../src/client/leave.ts'
 import { Session } from '../../../src/client/session.ts'
-import { changeVolumes, recoverVolumes } from '../../../src/client/volume-data.ts'
+import { changeVolumes, discardVolume, recoverVolumes } from '../../../src/client/volume-data.ts'
 import { backupOf } from '../../../src/agent/features/volumes/protection/survey.ts'
 import { realTime } from '../../../src/system/time.ts'
 import { muster } from '../../cli/fake-agent.ts'
@@ -113,4 +113,13 @@ it('lists the operations, and lets only a reboot pass those that cannot be read'
     undefined,
     { limitMs: Infinity },
   ])
+})
+
+it('warns of a host path in the list, and before it discards the last data of a claim', async () => {
+  const { session, run } = await newSession({
+    'GET /v1/volumes': () => ({ items: [{ ...volumeOn(node), state: 'set-aside' }] }),
+    'GET /v1/volumes/others': () => ({ items: [{ kind: 'hostPath', namespace: 'shop', name: '/srv' }] }),
+  })
+  expect((await run('volume', 'list')).stderr).toContain('does not back up the hostPath "/srv"')
+  await expect(discardVolume(session, claim, undefined)).rejects.toThrow('no protected volume')
 })

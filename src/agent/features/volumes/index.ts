@@ -11,7 +11,7 @@ import { MusterError } from '../../../errors/index.ts'
 import { exists } from '../../../system/files.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
 import { within } from '../../../system/time.ts'
-import { streamLines } from '../../api/respond.ts'
+import { notYet, streamLines } from '../../api/respond.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import { volumesAvailable, volumesProtected } from './condition.ts'
 import { VolumeInventory } from './inventory.ts'
@@ -133,6 +133,13 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
       }),
       'POST /v1/volumes/backups': (body, response) =>
         stream(response, (protection, work) => protection.backUp(body, work)),
+      'GET /v1/volumes/others': async () => ({
+        apiVersion,
+        kind: 'OtherStorageList',
+        items:
+          (await within(time, listMsMax, kubernetes.volumes.others(inventory.known ?? []))) ??
+          notYet('Only a server whose Kubernetes API responds can list the pods.'),
+      }),
       'GET /v1/volumes/holdings': async () => ({
         apiVersion,
         kind: 'VolumeHoldingList',

@@ -1,5 +1,6 @@
 import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
 import { dataPathOf } from '../../../config/index.ts'
+import { systemDirectory } from '../../../core/model/volumes.ts'
 import { isBelow } from '../../model/wanted-mounts.ts'
 import { parseFstab } from '../fstab.ts'
 import { isManifest } from './k3s-files.ts'
@@ -78,10 +79,6 @@ const storageSetting =
 const furtherSetting = /(?:,(?<=\bpaths["']?:\s{0,9}\[[^\]]{0,500})|\bBasePath\s+value:)\s*["']?(\/[\w./-]+)/g
 const hostVolume =
   /\b(?:hostPath|local)["']?:\s*\{?\s*(?:["']?type["']?:\s*\S+\s+)?["']?path["']?:\s*["']?(\/[\w./-]+)/g
-/** Pods mount these to reach the system, or for files that no Linux keeps. Any other path may hold data. */
-const systemDirectory =
-  /^\/(proc|sys|dev|run|tmp|etc|usr|s?bin|lib(64)?|boot|opt\/cni|var\/(run|lock|log|tmp|cache))(\/|$)/
-
 /** The host paths of pods that are sockets or devices, or that every container mounts read-only. */
 function unwrittenPaths(value: unknown): readonly unknown[] {
   if (!isRecord(value)) return Array.isArray(value) ? value.flatMap(unwrittenPaths) : []

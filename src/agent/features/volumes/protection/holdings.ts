@@ -12,7 +12,7 @@ import type { Parts } from './parts.ts'
 import { backupsOf, type Survey } from './survey.ts'
 
 /** For so long after it has left, a node trusts what it heard last even without a link. */
-const freshMs = 900_000
+const freshMs = 120_000
 /** A directory is later than all of its backups. */
 const latest = Number.MAX_SAFE_INTEGER
 
