@@ -101,7 +101,7 @@ describe('calling it wrongly', () => {
     [['lab', 'upp'], "'lab upp' is not a command; did you mean 'lab up'?"],
     [
       ['get', 'services'],
-      "'get services' is not a command. `muster get` takes: nodes, volumes, plan, peers, conditions, controllers, addresses",
+      "'get services' is not a command. `muster get` takes: nodes, volumes, plan, peers, conditions, controllers, operations, addresses",
     ],
     [['status', '--wathc'], "--wathc is not a flag of `muster status`; did you mean '--watch'?"],
     [['status', '-o', 'jsn'], "-o must be one of table, wide, json, yaml, not 'jsn'; did you mean 'json'?"],

@@ -52,7 +52,8 @@ export async function volumesOnMachine(root: string): Promise<readonly StoredVol
 export async function volumesOnDisk(device: string): Promise<readonly StoredVolume[]> {
   const installer = createInstaller()
   const region = await withDisk(installer, device, 'read', async (disk) => {
-    const table = await readTable(disk)
+    // A disk without a readable table must still be installable.
+    const table = await readTable(disk).catch(() => undefined)
     return table && regionOf(table, partitionNames.persistent, disk)
   })
   if (region === undefined) return []
