@@ -43,6 +43,7 @@ import type {
   ControllerList,
   EventList,
   EventQuery,
+  OperationList,
   PlanHistory,
   RecoveryKeyQuery,
   RecoveryKeyResource,
@@ -52,10 +53,14 @@ import type {
   VolumeList,
 } from './site-resources.ts'
 import type {
+  OtherStorageList,
   SignedVolumeCommand,
   VolumeBackup,
   VolumeBackupList,
+  VolumeCheck,
+  VolumeCheckRequest,
   VolumeEvent,
+  VolumeHoldingList,
   VolumeIntent,
   VolumeProposal,
   VolumeQuery,
@@ -113,6 +118,8 @@ export interface Routes {
   'GET /v1/conditions': Call<ConditionList>
   /** The loops of this node's agent, and whether they work. */
   'GET /v1/controllers': Call<ControllerList>
+  /** The reboots, changes of applications and moves of volumes that are under way. */
+  'GET /v1/operations': Call<OperationList>
   /** The overlay addresses and their nodes. */
   'GET /v1/addresses': Call<AddressList>
   /** The local volumes and their nodes. It needs no quorum. */
@@ -121,6 +128,12 @@ export interface Routes {
   'GET /v1/volumes/backups': Call<VolumeBackupList>
   /** Backs up volumes now, and waits for the copies. */
   'POST /v1/volumes/backups': Stream<VolumeEvent<readonly VolumeBackup[]>, VolumeSelection>
+  /** Where else pods can keep data. Only a server can tell. */
+  'GET /v1/volumes/others': Call<OtherStorageList>
+  /** The data of volumes on this node's disk, and whether other nodes have it. */
+  'GET /v1/volumes/holdings': Call<VolumeHoldingList>
+  /** Reads the off-site copies of volumes, and repairs them. */
+  'POST /v1/volumes/verify': Stream<VolumeEvent<readonly VolumeCheck[]>, VolumeCheckRequest>
   /** How a move or a restore would go. It changes nothing. */
   'POST /v1/volumes/proposal': Stream<VolumeEvent<VolumeProposal>, VolumeIntent>
   /** Starts or cancels one, or deletes data that is set aside. */

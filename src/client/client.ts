@@ -21,12 +21,21 @@ import type {
   ControllerList,
   EventList,
   EventQuery,
+  OperationList,
   PlanHistory,
   SiteResource,
   VolumeItem,
   VolumeList,
 } from '../api/site-resources.ts'
-import type { VolumeBackup, VolumeBackupList, VolumeSelection } from '../api/volume-resources.ts'
+import type {
+  OtherStorageList,
+  VolumeBackup,
+  VolumeBackupList,
+  VolumeCheck,
+  VolumeCheckRequest,
+  VolumeHoldingList,
+  VolumeSelection,
+} from '../api/volume-resources.ts'
 import type { Admission } from '../core/model/access.ts'
 import { MusterError, usage } from '../errors/index.ts'
 import { agentThrough } from './connect/local-socket.ts'
@@ -152,6 +161,11 @@ export class MusterClient {
   /** The loops of the agent, and whether they work. */
   controllers(options?: RequestOptions): Promise<ControllerList> {
     return this.#session(options).call('GET /v1/controllers')
+  }
+
+  /** The reboots, changes of applications and moves of volumes that are under way. */
+  operations(options?: RequestOptions): Promise<OperationList> {
+    return this.#session(options).call('GET /v1/operations')
   }
 
   /** The local volumes and their nodes. */
@@ -485,6 +499,22 @@ export class MusterClient {
   async backUpVolumes(which: VolumeSelection, options?: RequestOptions): Promise<readonly VolumeBackup[]> {
     const { backUpVolumes } = await import('./volume-data.ts')
     return backUpVolumes(this.#session(options), which)
+  }
+
+  /** Reads the off-site copies of volumes, and repairs them. Rejects unless all are intact then. */
+  async verifyVolumes(which: VolumeCheckRequest, options?: RequestOptions): Promise<readonly VolumeCheck[]> {
+    const { verifyVolumes } = await import('./volume-data.ts')
+    return verifyVolumes(this.#session(options), which)
+  }
+
+  /** Where else pods can keep data, which muster does not save. On a worker, it rejects with ERR_NOT_READY. */
+  otherStorage(options?: RequestOptions): Promise<OtherStorageList> {
+    return this.#session(options).call('GET /v1/volumes/others')
+  }
+
+  /** The data of volumes on this node's disk, and whether other nodes have it. */
+  volumeHoldings(options?: RequestOptions): Promise<VolumeHoldingList> {
+    return this.#session(options).call('GET /v1/volumes/holdings')
   }
 
   /** Moves volumes and their pods to another node. From a dead one, it needs `confirm`. */

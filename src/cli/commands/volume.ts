@@ -1,6 +1,8 @@
 import type { VolumeBackup } from '../../api/volume-resources.ts'
 import type { VolumeOptions } from '../../client/types.ts'
-import { bytesText, formatAge } from '../../core/status/phrases.ts'
+import { parseDuration } from '../../core/model/duration.ts'
+import { bytesText } from '../../core/status/phrases.ts'
+import { MusterError } from '../../errors/index.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import { type Column, formatTable, type TableView } from '../../terminal/table.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
@@ -55,6 +57,11 @@ export const volumeCommands: readonly Command[] = [
         return printBackups(invocation, (await client.volumeBackups(words[0], optionsOf(invocation))).items)
       const list = await client.volumes(optionsOf(invocation))
       await printResource(terminal, formatOf(invocation), list, (view) => volumesText(list, view))
+      const others = await client.otherStorage(optionsOf(invocation)).catch(() => undefined)
+      for (const { kind, namespace, name } of others?.items ?? [])
+        terminal.stderr.write(
+          `warning: muster does not back up the ${kind} ${JSON.stringify(name)} in the namespace ${namespace}. Use a local-path claim, or save it with another tool.\n`,
+        )
     },
   },
   {
@@ -62,7 +69,7 @@ export const volumeCommands: readonly Command[] = [
     subject: 'agent',
     summary: 'Back up volumes now, and wait for the copies',
     description:
-      'Without a claim, it takes all. The pods are paused briefly, and all volumes of a pod are saved together.',
+      'Without a claim, it takes all. The pods are paused briefly, and all volumes of a pod are saved together.\nIt fails if no copy leaves the node, unless the site has no other node and no off-site target.',
     positionals: [{ name: 'CLAIM', optional: true, rest: true }],
     flags: {
       namespace: { type: 'string', short: 'n', value: 'NAME', summary: 'only the volumes of this namespace' },
@@ -78,9 +85,40 @@ export const volumeCommands: readonly Command[] = [
         optionsOf(invocation),
       )
       await printBackups(invocation, taken)
-      for (const { claim, problem, remedy } of (await client.volumes(optionsOf(invocation))).items)
+      const { items } = await client.volumes(optionsOf(invocation))
+      for (const { claim, problem, remedy } of items)
         if (problem && taken.some((one) => one.claim === claim))
           terminal.stderr.write(`warning: ${claim}: ${problem}. ${remedy}\n`)
+      const alone = taken.find(
+        ({ volume, node, places }) =>
+          places.every((place) => place === node || place.endsWith('(damaged)')) &&
+          !items.some(({ name, protection }) => name === volume && protection === 'local'),
+      )
+      if (alone)
+        throw new MusterError('ERR_VOLUME', {
+          detail: `the backup of ${alone.claim} is only on ${alone.node}, which also has the volume`,
+          remedy:
+            'Another node or the off-site target must be reachable, and have room. The node keeps trying.',
+        })
+    },
+  },
+  {
+    path: ['volume', 'verify'],
+    subject: 'agent',
+    summary: 'Read the off-site copies of volumes, and repair them',
+    description: `Without a claim, it takes all. The node of each volume downloads its current off-site copy, checks every file, and
+uploads those again that are missing or damaged. It fails unless all copies are intact afterwards.`,
+    positionals: [{ name: 'CLAIM', optional: true, rest: true }],
+    flags: { ...credentialsFlag, ...agentFlags },
+    examples: ['muster volume verify', 'muster volume verify shop/db --s3-credentials reader.env'],
+    run: async (invocation) => {
+      const which = { claims: invocation.words, credentials: credentialsOf(invocation) }
+      const checks = await (await clientOf(invocation)).verifyVolumes(which, optionsOf(invocation))
+      const lines = checks.map(
+        ({ claim, place, files, repaired }) =>
+          `${claim}: all ${files} files in the ${place === 's3' ? 'bucket' : 'off-site directory'} are intact${repaired > 0 ? `, after repairing ${repaired}` : ''}.\n`,
+      )
+      invocation.terminal.stdout.write(lines.join('') || 'No volume is backed up.\n')
     },
   },
   {
@@ -207,9 +245,8 @@ function volumeOptionsOf(invocation: Invocation): VolumeOptions {
 
 /** Without a zone, it is this computer's time. */
 function timeOf(text: string): Date {
-  const [, count, unit = ''] = /^(\d{1,5})([mhd])$/.exec(text) ?? []
-  const minutes = { m: 1, h: 60, d: 1_440 }[unit]
-  if (minutes !== undefined) return new Date(Date.now() - Number(count) * minutes * 60_000)
+  const ageMs = parseDuration(text)
+  if (ageMs !== undefined) return new Date(Math.max(0, Date.now() - ageMs))
   const date = new Date(/^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/.test(text) ? text.replace(' ', 'T') : Number.NaN)
   if (Number.isNaN(date.getTime()))
     throw usage('--at takes a time such as 2027-03-01T14:00Z, or an age such as 30m, 3h or 2d')
@@ -217,14 +254,14 @@ function timeOf(text: string): Date {
 }
 
 async function printBackups(invocation: Invocation, items: readonly VolumeBackup[]): Promise<void> {
-  const [{ apiVersion }, { dateText }] = await Promise.all([
+  const [{ apiVersion }, { ageText, dateText }] = await Promise.all([
     import('../../api/resources.ts'),
     import('../../client/volume-data.ts'),
   ])
   const columns: readonly Column<VolumeBackup>[] = [
     { title: 'CLAIM', of: ({ claim }) => claim },
     { title: 'TAKEN', of: ({ takenAt }) => dateText(takenAt) },
-    { title: 'AGE', of: ({ takenAt }) => formatAge(Math.max(0, Date.now() - takenAt * 1_000)) },
+    { title: 'AGE', of: ({ takenAt }) => ageText(takenAt) },
     { title: 'SIZE', of: ({ bytes }) => bytesText(bytes) },
     { title: 'TAKEN BY', of: ({ node }) => node, wide: true },
     { title: 'VOLUME', of: ({ volume }) => volume, wide: true },

@@ -9,13 +9,16 @@ import type {
 import { wrapFileKey } from '../../../../components/volumes.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { parseJson } from '../../../../core/model/json.ts'
+import { directoryOf } from '../../../../core/model/volumes.ts'
 import { hasCode } from '../../../../errors/index.ts'
 import { sha256 } from '../../../../system/sha256.ts'
+import { awaitTurn } from '../../../operations/turn.ts'
 import { type Controller, type NextPass, Wakeup } from '../../../runtime/controller.ts'
 import { failure, faultOf, type Work } from '../work.ts'
+import { laterOffsite } from './candidates.ts'
 import { pathAt } from './directories.ts'
 import { Driver, stuckMs } from './driver.ts'
-import { describe, Journal, type Operation } from './journal.ts'
+import { describe, Journal, nodesOf, type Operation } from './journal.ts'
 import { commandSchema, type Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { type Plan, plan, type PlanRequest } from './planner.ts'
@@ -26,6 +29,7 @@ import { type FoundDirectory, patientAttempts, type Surveyor } from './survey.ts
 const readyMs = 180_000
 const retryMs = 2_000
 const followMs = 500
+const offsiteRetryMs = 3_600_000
 const earlierKept = 8
 
 /** A server's part: it plans moves and restores, starts those that an operator has signed, and sees them through. */
@@ -38,6 +42,7 @@ export class Operations implements Controller {
   readonly #surveyor: Surveyor
   readonly #journal: Journal
   readonly #driver: Driver
+  #offsite = { history: '', retryAt: 0 }
   #progress = { mark: '', at: 0 }
 
   constructor(parts: Parts, surveyor: Surveyor) {
@@ -53,6 +58,7 @@ export class Operations implements Controller {
     try {
       if (await this.#driver.drive()) return { afterMs: retryMs }
       await this.#recordWriters()
+      await this.#withdrawOvertaken()
       return await this.#settle()
     } catch (error) {
       if (hasCode(error, 'ERR_NOT_READY')) return { afterMs: retryMs }
@@ -76,14 +82,15 @@ export class Operations implements Controller {
   }
 
   async command({ text, signer, signature }: SignedVolumeCommand, work: Work): Promise<void> {
-    const { peers, crypto } = this.#parts
+    const { peers, crypto, audit } = this.#parts
     if (
       !peers.operators.includes(signer) ||
       !crypto.verifyOperator(signer, 'muster/volume-command/1', { text }, Buffer.from(signature, 'hex'))
     )
       throw failure('the request is not signed by an operator key', 'See `muster access`.')
     const command = commandSchema.parse(parseJson(text))
-    if (command.kind === 'start') return this.#start(command, work)
+    audit({ kind: 'volume', wish: wishOf(command), signer, signature })
+    if (command.kind === 'start') return this.#start(command, signer, work)
     if (command.kind === 'discard') return this.#discard(command, work)
     await this.#journal.update((current) => {
       if (current?.id !== command.id || current.phase === 'commit' || current.phase === 'done')
@@ -111,7 +118,7 @@ export class Operations implements Controller {
     }
     const last = await this.#idle(work)
     const own = (await inventory.current())?.flatMap((one) =>
-      one.shape && one.node === peers.nameOf(from) ? one.claim : [],
+      one.shape && !one.isEphemeral && one.node === peers.nameOf(from) ? one.claim : [],
     )
     if (own?.includes(claim) === false) return
     // A workload that is not running, such as a CronJob, may need several of them on one node.
@@ -126,7 +133,7 @@ export class Operations implements Controller {
       )
         claims.push(other)
     const request = { intent: { action: 'move', claims }, id: newId(), isLeaving: true, drainMs } as const
-    const found = await this.#plan(request, work)
+    const found = await this.#planInTurn(request, work)
     if (!found?.items.every((item) => item.source === 'live' && item.from?.id === from))
       throw failure(`the data of ${claim} is not on that node`)
     try {
@@ -139,21 +146,25 @@ export class Operations implements Controller {
     await this.follow(request.id, work)
   }
 
-  async #start(command: Extract<VolumeCommand, { kind: 'start' }>, work: Work): Promise<void> {
+  async #start(
+    command: Extract<VolumeCommand, { kind: 'start' }>,
+    signer: string,
+    work: Work,
+  ): Promise<void> {
     const last = await this.#read(work)
     if (last?.id === command.id) return
     if (last && last.phase !== 'done') throw busy(last)
-    const found = await this.#plan(command, work)
+    const found = await this.#planInTurn(command, work)
     if (found === undefined || this.#digest(found, last) !== command.digest)
       throw failure(
         'the volumes or their backups have changed since the request was signed',
         'Run the command again.',
       )
-    await this.#begin(command, found, last, work)
+    await this.#begin({ ...command, signer }, found, last, work)
   }
 
   async #begin(
-    request: PlanRequest & Pick<Operation, 'passwords' | 'drainMs'>,
+    request: PlanRequest & Pick<Operation, 'passwords' | 'drainMs' | 'signer'>,
     { to, items }: Plan,
     last: Operation | undefined,
     work: Work,
@@ -164,6 +175,8 @@ export class Operations implements Controller {
       intent: { credentials, ...intent },
     } = request
     const operation: Operation = {
+      format: 1,
+      signer: request.signer,
       id,
       history: this.#parts.peers.history,
       intent,
@@ -206,8 +219,37 @@ export class Operations implements Controller {
     }
   }
 
+  /** Once after etcd was restored. Anyone who may upload can sign a catalog, so only a voter's word stops pods. */
+  async #withdrawOvertaken(): Promise<void> {
+    const { inventory, peers, time, signal, logger, targets } = this.#parts
+    const { history } = peers
+    if (!peers.wasRestored || !peers.own?.isReady || targets().length === 0) return
+    if (history === this.#offsite.history && time.now() < this.#offsite.retryAt) return
+    const before = await this.#journal.read()
+    const volumes = await inventory.current()
+    if (volumes === undefined || (before && before.phase !== 'done')) return
+    let retryAt = Infinity
+    for (const volume of volumes.filter(({ shape }) => shape)) {
+      const { copies, fault } = await laterOffsite(this.#parts, volume, undefined, signal)
+      if (fault !== '') retryAt = Math.min(retryAt, time.now() + offsiteRetryMs)
+      if (!copies.some(({ catalog }) => peers.hasVoted(catalog.owner))) continue
+      // Its node may return later.
+      retryAt = 0
+      const found = this.#surveyor.last?.directories.find(
+        ({ path, peer, stage }) => path === volume.path && peer.name === volume.node && stage === 'live',
+      )
+      if (found === undefined || (await this.#journal.read())?.id !== before?.id) continue
+      logger.warn(
+        { reason: 'VolumeOutdated' },
+        `stopped the pods of ${volume.claim}, which has later data off-site: run \`muster volume move ${volume.claim}\``,
+      )
+      await this.#apply(found, 'withdraw')
+    }
+    this.#offsite = { history, retryAt }
+  }
+
   async #settle(): Promise<void> {
-    const { inventory, peers, signal } = this.#parts
+    const { inventory } = this.#parts
     const { last } = this.#surveyor
     if (!last?.directories.some((one) => settlingOf(one, inventory.known ?? [], last))) return
     const before = await this.#journal.read()
@@ -216,18 +258,24 @@ export class Operations implements Controller {
     for (const found of survey.directories) {
       const step = settlingOf(found, volumes, survey)
       if (!step || (await this.#journal.read())?.id !== before?.id) continue
-      const request = { path: found.path, step: step === 'withdraw' ? 'set-aside' : step } as const
-      // Before, because nothing is retried once it is set aside. Afterwards, for a pod that has started in between.
-      if (step === 'withdraw') await this.#endPods(found)
-      await peers
-        .ask(found.peer.id, 'settle', request, { signal, report: () => undefined })
-        .catch(() => undefined)
-      if (step === 'withdraw') await this.#endPods(found)
+      await this.#apply(found, step)
     }
   }
 
-  async #endPods({ claim, peer }: FoundDirectory): Promise<void> {
-    const { objects } = this.#parts
+  async #apply(found: FoundDirectory, step: NonNullable<ReturnType<typeof settlingOf>>): Promise<void> {
+    const { peers, signal } = this.#parts
+    const request = { path: found.path, step: step === 'withdraw' ? 'set-aside' : step } as const
+    // Before, because nothing is retried once it is set aside. Afterwards, for a pod that has started in between.
+    if (step === 'withdraw') await this.#endPods(found)
+    await peers
+      .ask(found.peer.id, 'settle', request, { signal, report: () => undefined })
+      .catch(() => undefined)
+    if (step === 'withdraw') await this.#endPods(found)
+  }
+
+  async #endPods({ volume, peer, ...found }: FoundDirectory): Promise<void> {
+    const { objects, inventory } = this.#parts
+    const { claim } = inventory.known?.find(({ name }) => name === volume) ?? found
     for (const pod of await objects.pods([claim]))
       if (pod.claims.includes(claim) && pod.node === peer.name && !pod.isEnding)
         await objects.deletePod(pod, false)
@@ -242,6 +290,14 @@ export class Operations implements Controller {
     ])
     const signers = found?.changes.map(({ signer }) => signer?.id)
     return sha256(JSON.stringify([this.#parts.peers.history, last?.id, found?.to.id, items, signers]))
+  }
+
+  async #planInTurn(request: PlanRequest, work: Work): Promise<Plan | undefined> {
+    const found = await this.#plan(request, work)
+    if (found === undefined) return undefined
+    // A node that leaves postpones its own reboot.
+    const nodes = request.isLeaving ? [found.to.name] : nodesOf(found)
+    return (await awaitTurn(this.#parts, { kind: 'volume', nodes }, work)) ? this.#plan(request, work) : found
   }
 
   #plan(request: PlanRequest, work: Work): Promise<Plan | undefined> {
@@ -308,6 +364,13 @@ function isRepeated(
     (at ?? intent.at) === intent.at &&
     (to ?? name) === name
   )
+}
+
+function wishOf(command: VolumeCommand): string {
+  if (command.kind === 'cancel') return 'cancel the move or restore of a volume'
+  if (command.kind === 'discard')
+    return `discard the data of ${directoryOf(command.path).claim} that ${command.node} has set aside`
+  return `${command.intent.action} the volume ${command.intent.claims.join(', ')}`
 }
 
 function newId(): string {
