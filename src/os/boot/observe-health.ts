@@ -22,7 +22,7 @@ const writablePartitions: readonly MountPoint[] = [systemPaths.config, systemPat
 const writablePaths: readonly string[] = ['/var/lib/muster', '/var/lib/rancher']
 
 /** Longest wait for an answer of the agent. On a small machine, it shares the processor with a starting k3s. */
-const answerTimeoutMs = 60_000
+const answerTimeoutMs = 30_000
 
 /** How many peers are tried if none is connected. One that answers is enough. */
 const probedPeersMax = 96
