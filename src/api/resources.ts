@@ -563,6 +563,8 @@ export interface LeaveRequest {
    * then, the `reason` of the response is `Draining`; repeat the request to poll.
    */
   readonly drainMs?: number
+  /** With `drainMs`: stay, and refuse the request, if a volume cannot be moved away. */
+  readonly unlessStranded?: boolean
 }
 
 /** A request to drain before a reboot. Repeat it until the reboot: the node is uncordoned two minutes after the last one. */

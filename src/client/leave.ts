@@ -10,7 +10,11 @@ const defaultDrainTimeoutMs = 300_000
 
 export async function leave(session: Session, options: LeaveOptions): Promise<void> {
   const { wait = true, drainTimeoutMs: drainMs = defaultDrainTimeoutMs } = options
-  const request = { cancel: false, ...(options.drain === false ? {} : { drainMs }) }
+  const request = {
+    cancel: false,
+    ...(options.drain === false ? {} : { drainMs }),
+    ...(options.unlessStranded && { unlessStranded: true }),
+  }
   const warnOfRest = await warnOfLeaving(session, options.drain !== false)
   let lastMessage = ''
   for (;;) {

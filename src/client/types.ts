@@ -275,6 +275,8 @@ export interface DrainOptions extends RequestOptions {
 
 /** Options of `leave`. `timeoutMs` starts after the drain. */
 export interface LeaveOptions extends WaitOptions, DrainOptions {
+  /** Stay, and reject with ERR_ORDER_REFUSED, if the drain cannot move a volume away. The agent must run 0.5.0 or later. */
+  readonly unlessStranded?: boolean | undefined
   /** Default: true. */
   readonly drain?: boolean | undefined
   /** Default: true. If false, returns after the first response, and the agent continues in the background. */

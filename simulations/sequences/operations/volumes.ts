@@ -250,12 +250,17 @@ export const volumeFaults = {
       'a move has no signer',
     )
     fullPaths.add(on.path('/var/lib/rancher'))
-    const { stderr } = await owner.suffer('reset --level data --force', on, {})
+    const { stderr } = await owner.suffer('reset --level data', on, {})
     fullPaths.clear()
     demand(
       /ERR_VOLUME_LOSS/.test(stderr) && !existsSync(on.path('/config/reset.json')),
       'data',
       'a reset erases the only copy',
+    )
+    demand(
+      !owner.site.story.some((line) => line.includes('left the cluster')),
+      'members',
+      'the node leaves for a reset that is refused',
     )
     await owner.expect([{}])
     await shopRuns(owner)

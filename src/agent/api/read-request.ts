@@ -60,7 +60,11 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
       '{"signed": "<hex>"}',
     ),
     'POST /v1/leave': json(
-      z.strictObject({ cancel: z.boolean(), drainMs: drainMs.exactOptional() }),
+      z.strictObject({
+        cancel: z.boolean(),
+        drainMs: drainMs.exactOptional(),
+        unlessStranded: z.boolean().exactOptional(),
+      }),
       '{"cancel": false, "drainMs": 300000}',
     ),
     'POST /v1/drain': json(

@@ -2,6 +2,7 @@ import type { StatusResource } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
 import type { DiskChoice, RankedDisk } from '../../os/model/disk-choice.ts'
 import { systemPaths } from '../../os/model/layout.ts'
+import type { ResetLevel } from '../../os/model/reset-level.ts'
 import type { SlotStatus } from '../../os/model/slots.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { keepHeapSmall } from '../../system/small-heap.ts'
@@ -454,7 +455,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   if (flags.isSet('dry-run')) return 0
   requireAccepted(
     invocation,
-    losses.filter(({ state }) => state === 'unsaved'),
+    losses.filter(({ state }) => state === 'unsaved' || drainMsOf(invocation) === undefined),
   )
   if (level !== 'soft') await leaveTimeToCancel(invocation)
   // With a new identity, or without its etcd data, the cluster sees it as a different node. Leaving also moves volumes.
@@ -465,7 +466,10 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   const departure = new Departure(invocation)
   let isScheduled = false
   try {
-    const left = mustLeave && (await leaveIfPossible(departure, invocation, force))
+    // A node that has left may need a new admission, so it stays if the reset would be refused afterwards.
+    const volumes = losses.filter(({ kind }) => kind === 'volume')
+    const unlessStranded = volumes.length > 0 && !volumes.some((one) => isAccepted(invocation, one))
+    const left = mustLeave && (await leaveIfPossible(departure, invocation, { level, force, unlessStranded }))
     const remaining = await lossesOf(invocation, level)
     // The command was interrupted while the machine left: do nothing more.
     if (signal.aborted) return 1
@@ -489,16 +493,19 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
 
 async function leaveIfPossible(
   departure: Departure,
-  { terminal }: Invocation,
-  force: boolean,
+  invocation: Invocation,
+  { level, force, unlessStranded }: { level: ResetLevel; force: boolean; unlessStranded: boolean },
 ): Promise<boolean> {
   try {
-    return (await departure.leave()) === 0
+    return (await departure.leave(unlessStranded)) === 0
   } catch (error) {
     // Without an agent, the machine cannot leave. Whether that matters depends on the data on the disk.
     const isAway = error instanceof MusterError && error.code === 'ERR_AGENT_UNREACHABLE'
-    if (!isAway && !force) throw error
-    terminal.stderr.write(`this node did not leave the cluster: ${(error as Error).message}\n`)
+    const mayGoOn = isAway || force
+    if (mayGoOn || unlessStranded)
+      invocation.terminal.stderr.write(`this node did not leave the cluster: ${(error as Error).message}\n`)
+    if (unlessStranded) requireAccepted(invocation, await lossesOf(invocation, level))
+    if (!mayGoOn) throw error
     return false
   }
 }

@@ -29,11 +29,11 @@ export class Departure {
   }
 
   /** Leaves the cluster, and waits until a plan confirms it. Returns 1 after ^C. Throws ERR_ORDER_REFUSED, ERR_TIMEOUT. */
-  async leave(): Promise<ExitCode> {
+  async leave(unlessStranded = false): Promise<ExitCode> {
     const client = await clientOf(this.#invocation)
     try {
       this.#isOurs = !(await isDeparting(this.#invocation))
-      await client.leave(leaveOptionsOf(this.#invocation))
+      await client.leave({ ...leaveOptionsOf(this.#invocation), unlessStranded })
       return 0
     } catch (error) {
       if (this.#invocation.signal.aborted) return 1

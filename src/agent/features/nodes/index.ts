@@ -39,10 +39,10 @@ export function nodesFeature(
       ),
     aroundK3s: (k3s) => ({ run: (step) => demotions.run(step, k3s), observe: () => k3s.observe() }),
     routes: {
-      'POST /v1/leave': async ({ cancel, drainMs }, response) => {
+      'POST /v1/leave': async ({ cancel, drainMs, unlessStranded }, response) => {
         if (!cancel && drainMs !== undefined)
           return {
-            ...acceptedOrThrow(await own.leave(drainMs)),
+            ...acceptedOrThrow(await own.leave(drainMs, unlessStranded)),
             ...(own.stranded && { stranded: own.stranded }),
           }
         own.stay()

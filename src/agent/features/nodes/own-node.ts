@@ -44,6 +44,9 @@ export class OwnNode {
   #purpose: 'leaving' | 'restart' = 'restart'
   #askedAt = 0
   #limitMs = 0
+  #staysIfStranded = false
+  /** Why it has stayed, until the caller has heard that. */
+  #refusal: string | undefined
   /** Set until no other operation holds up the drain. */
   #waiting: { readonly since: number; message?: string } | undefined
   #stranded: readonly string[] | undefined
@@ -82,7 +85,11 @@ export class OwnNode {
   }
 
   /** Drains the node, then leaves the cluster. The caller repeats the call for as long as the answer is `Draining`. */
-  async leave(limitMs: number): Promise<LocalAnswer> {
+  async leave(limitMs: number, unlessStranded = false): Promise<LocalAnswer> {
+    const refusal = this.#refusal
+    this.#refusal = undefined
+    if (refusal && unlessStranded) return { accepted: false, reason: 'VolumesStranded', message: refusal }
+    this.#staysIfStranded = unlessStranded
     const { agent } = this.#init
     const view = agent.view()
     if (view.own.left) return agent.request({ kind: 'leave', cancel: false })
@@ -112,7 +119,7 @@ export class OwnNode {
     if (purpose !== this.#purpose) return
     this.#evacuation?.cancel()
     this.#evacuation = undefined
-    this.#stranded = undefined
+    this.#stranded = this.#refusal = undefined
     this.#waiting = undefined
     this.#drain = undefined
   }
@@ -133,6 +140,12 @@ export class OwnNode {
       return evacuation.move(() => this.#beginDrain('leaving', this.#limitMs))
     if (drain?.isOver === false) return
     if (evacuation && evacuation.phase !== 'over') return evacuation.finish()
+    const [reason] = evacuation?.stranded ?? []
+    if (reason && this.#staysIfStranded) {
+      this.stay()
+      this.#refusal = reason.replace(/\.$/, '')
+      return
+    }
     const { logger, agent } = this.#init
     if (drain) logger.info({ reason: 'Drained' }, drain.message)
     for (const warning of evacuation?.stranded ?? []) logger.warn({ reason: 'VolumeMoveFailed' }, warning)
