@@ -18,6 +18,7 @@ export const features: Readonly<Record<string, Step>> = {
   outsiders: lab('outsiders', 'a banned server reaches nothing'),
   'the previous release': lab('previous-release', 'is upgraded, restores its backup'),
   bootstrap: lab('main-job', 'five hosts become one cluster'),
+  'spanning tree': lab('spanning-tree', 'despite spanning tree'),
   'power loss': lab('main-job', 'a power loss of all hosts changes no decision'),
   'k3s flags': lab('main-job', 'k3s takes new flags'),
   'pods, DNS and volumes': lab('application', 'bootstrap'),

@@ -27,9 +27,9 @@ export async function createNode(
   const running = await components.installations?.running?.().catch((error: unknown): undefined => {
     logger.warn({ reason: 'SystemUnseen' }, errorText(error))
   })
-  // An owner who sets a delay knows the network.
-  const hasDelay = config.bootstrapDelayMs > 0
-  const awaitsCable = components.installations !== undefined && !hasDelay
+  // An owner who sets a shorter delay knows that the network is quick.
+  const isQuick = config.bootstrapDelayMs > 0 && config.bootstrapDelayMs < heardWithinMs
+  const awaitsCable = components.installations !== undefined && !isQuick
   return new ClusterNode({
     ...components,
     networkId: keys.networkId,
@@ -38,7 +38,7 @@ export async function createNode(
     bootstrap: bootstrapOf(config, token),
     isBootstrapInToken: token.bootstrap !== undefined,
     bootstrapDelayMs: Math.max(config.bootstrapDelayMs, components.subnetwork?.listenMs ?? 0),
-    listenMs: hasDelay ? Math.min(config.bootstrapDelayMs, heardWithinMs) : heardWithinMs,
+    listenMs: isQuick ? config.bootstrapDelayMs : heardWithinMs,
     linkWaitMs: awaitsCable ? cabledWithinMs : Math.max(0, linksUpWithinMs - uptime() * 1_000),
     ignoredNetworkId: components.subnetwork?.ignored,
     admission: config.admission,

@@ -91,7 +91,10 @@ export async function makeHost(
 export async function makeExtra(state: Omit<LabState, 'hosts'>, extra: Resident): Promise<LabHost> {
   const root = join(state.directory, extra.name)
   mkdirSync(root, { mode: 0o700 })
-  return { ...extra, root, init: await startHostNamespaces(switchOf(state), extra, wiringOf(state, extra)) }
+  const init = await startHostNamespaces(switchOf(state), extra, wiringOf(state, extra))
+  // A rehearsal's laptop must not reach this computer's sockets, such as those of systemd or of `muster connect`.
+  if (state.bootsOs) await runInside({ ...switchOf(state), init }, ['mount', '-t', 'tmpfs', 'run', '/run'])
+  return { ...extra, root, init }
 }
 
 function wiringOf({ places, network }: Omit<LabState, 'hosts'>, { name, index }: Resident): Wiring {

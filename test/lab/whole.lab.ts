@@ -3,7 +3,7 @@
 // steps, on a site that stays for the next run:
 //
 //   MUSTER_TEST_KEEP=whole npm run test:whole -- -t 'ISO|power cut'
-import { readFileSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { clearLab } from '../../src/lab/down.ts'
@@ -118,7 +118,8 @@ step('a power cut of the whole site, just after the pod has started', async () =
   })
 })
 
-it('leaves the real site folder as it was', async () => {
+it('sees no socket of this computer, and leaves the real site folder as it was', async () => {
+  expect(await owner.on('laptop', 'stat --format=%d /run')).not.toBe(String(statSync('/run').dev))
   const after = await owner.run('cd shop; find . -type f -exec sha256sum {} +')
   expect(after).toBe(readFileSync(join(owner.home, 'before'), 'utf8'))
 })

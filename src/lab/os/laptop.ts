@@ -48,6 +48,7 @@ export function laptopEnvironment(
     PATH: `${join(directory, 'bin')}:${usual['PATH'] ?? ''}`,
     HOME: join(directory, laptop.name),
     MUSTER_SITE: join(directory, rehearsalFiles.folder),
+    MUSTER_CONNECT_DIRECTORY: '',
     // It can download nothing, so it uses what this computer has downloaded.
     XDG_CACHE_HOME: dirname(cacheDirectory('')),
   }
