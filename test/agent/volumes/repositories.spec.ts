@@ -467,17 +467,12 @@ it('calls data saved only while another node has it, also after this one has lef
   await take()
   expect(await states(alone)).toEqual(['volume unsaved', 'backups unsaved'])
   expect(await states({ ...alone, nodes: [other] })).toEqual(['volume movable', 'backups movable'])
-  const release = async (isSaved: boolean) => {
-    await directories.shift(path, 'live', 'held')
-    await steps.release({ paths: [path], isSaved }, work, self.id)
-  }
-  // A move is undone, and then a restore replaces the data.
-  await release(true)
-  await directories.place(path)
-  await release(false)
-  await directories.shift(path, 'held', 'aside')
+  // This node dies before the target has its last snapshot, and the volume is moved from an older backup.
+  await directories.shift(path, 'live', 'held')
+  await steps.release({ paths: [path], isSaved: true }, work, self.id)
+  await steps.settle({ path, step: 'set-aside' }, work, self.id)
   expect(await states(moved)).toEqual(['set-aside unsaved', 'backups saved'])
-  await directories.markMoved(path)
+  await steps.settle({ path, step: 'set-aside', isMoved: true }, work, self.id)
   Object.assign(peers, { own: undefined })
   expect(await states(alone)).toEqual(['set-aside unsaved', 'backups unsaved'])
   Object.assign(peers, { all: [{ ...other, isConnected: true }] })

@@ -201,9 +201,9 @@ export class Driver {
     // The scheduler may have placed one by an outdated copy of the volume.
     await this.#deletePods(items, (node) => node !== to.name)
     await inventory.current()
-    for (const { from, path } of items)
+    for (const { from, path, source } of items)
       if (!fault && from?.id && (from.path !== path || from.id !== to.id))
-        await this.#tidy(from.id, from.path, 'set-aside', work)
+        await this.#tidy(from.id, { path: from.path, step: 'set-aside', isMoved: source === 'live' }, work)
     return fault
   }
 
@@ -211,12 +211,13 @@ export class Driver {
     const { objects, inventory, peers } = this.#parts
     for (const { template, from, path, claim } of items) {
       // In a restored etcd, this may be an operation that went on to succeed.
-      if (history === peers.history && from?.id) await this.#tidy(from.id, from.path, 'place', work)
+      if (history === peers.history && from?.id)
+        await this.#tidy(from.id, { path: from.path, step: 'place' }, work)
       work.signal.throwIfAborted()
       const { name } = template.metadata
       if (from && ((await objects.template(name)) || (await objects.volumeOf(claim)) === name))
         await objects.point(template, from, false)
-      await this.#tidy(to.id, path, 'unstage', work)
+      await this.#tidy(to.id, { path, step: 'unstage' }, work)
     }
     await inventory.current()
     return fault
@@ -252,8 +253,8 @@ export class Driver {
   }
 
   /** Whatever a node misses here, it does later (settle.ts). */
-  async #tidy(node: NodeId, path: string, step: Messages['settle'][0]['step'], work: Work): Promise<void> {
-    await this.#parts.peers.ask(node, 'settle', { path, step }, work).catch(() => undefined)
+  async #tidy(node: NodeId, request: Messages['settle'][0], work: Work): Promise<void> {
+    await this.#parts.peers.ask(node, 'settle', request, work).catch(() => undefined)
   }
 
   #ask<K extends Kind>(node: NodeId, kind: K, body: Messages[K][0], work: Work): Promise<Messages[K][1]> {

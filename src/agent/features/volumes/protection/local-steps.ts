@@ -49,10 +49,7 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
         for (const path of paths) await directories.shift(path, 'live', 'held')
         // A pod may have mounted one just before. None can from here on.
         if (await isUsed()) return null
-        if (!isSaved) return []
-        const taken = await taker.take(await volumesAt(paths), 'final', work)
-        for (const path of paths) await directories.markMoved(path)
-        return taken
+        return isSaved ? taker.take(await volumesAt(paths), 'final', work) : []
       },
     ),
     share: step<'share'>(
@@ -70,7 +67,7 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
     ),
     settle: step<'settle'>(
       ({ path }) => [nameOf(path)],
-      async ({ path, earlier, step: wanted }) => {
+      async ({ path, earlier, step: wanted, isMoved }) => {
         const { claim } = directoryOf(path)
         if (wanted === 'place') await directories.place(path, earlier)
         if (wanted === 'unstage') await directories.unstage(path)
@@ -83,6 +80,7 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
             { reason: 'VolumeSetAside' },
             `set aside the replaced data of ${claim}, in ${pathAt('aside', path)}`,
           )
+        if (wanted === 'set-aside' && isMoved) await directories.markMoved(path)
         if (wanted === 'discard' && (await directories.shift(path, 'aside', 'trash'))) {
           await directories.emptyTrash(path)
           await directories.unmark(path)

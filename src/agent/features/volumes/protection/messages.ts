@@ -56,7 +56,13 @@ export interface Messages {
   stage: [Taken & { path: string; password: string; credentials: string; isFinal: boolean }, null]
   /** `earlier`: the replaced directory that `place` gives this path. */
   settle: [
-    { path: string; earlier?: string | undefined; step: 'place' | 'set-aside' | 'unstage' | 'discard' },
+    {
+      path: string
+      earlier?: string | undefined
+      step: 'place' | 'set-aside' | 'unstage' | 'discard'
+      /** With `set-aside`: the target has placed all of this directory's data. */
+      isMoved?: boolean | undefined
+    },
     null,
   ]
   // To servers only.
@@ -158,7 +164,12 @@ export const schemas: {
   share: [z.object({ id, reader: text }), text],
   stage: [taken.extend({ path, password: text, credentials: text, isFinal: z.boolean() }), none],
   settle: [
-    z.object({ path, earlier: path.optional(), step: z.enum(['place', 'set-aside', 'unstage', 'discard']) }),
+    z.object({
+      path,
+      earlier: path.optional(),
+      step: z.enum(['place', 'set-aside', 'unstage', 'discard']),
+      isMoved: z.boolean().optional(),
+    }),
     none,
   ],
   propose: [
