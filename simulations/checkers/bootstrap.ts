@@ -40,6 +40,8 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
   const news = new PlanNews()
   /** Machines that heard votes for a charter in this boot, perhaps in promises: they may have counted them themselves. */
   const counting = new Set<number>()
+  /** Machines that were sent a charter with its body. */
+  const sentCharter = new Set<number>()
 
   let turns = 0
 
@@ -107,6 +109,8 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
     if (first === undefined || newest === undefined || first.generation !== 0) return
     const isNamed = first.voters.includes(self)
     if (headers.length === 1 && (isNamed || counting.has(machine.index))) return
+    // It may have adopted the charter itself, and the next plans in the same turn.
+    if (isNamed && (sentCharter.has(machine.index) || counting.has(machine.index))) return
     if (isNamed && (machine.token.admission === 'open' || machine.release !== 'current')) return
     // A node whose own vote founded the cluster is no newcomer.
     if (links[0]?.certificate.votes.some(({ voter }) => voter === self) === true) return
@@ -137,6 +141,8 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
       if (message.kind === 'accept' || (message.kind === 'promise' && message.accepted !== null))
         counting.add(to.index)
       if (message.kind === 'plan-announce' && isBelieved(from, to)) news.tell(to, world().timeline.now)
+      if (message.kind === 'plan-chain' && message.newest?.plan.header.generation === 0)
+        sentCharter.add(to.index)
       const clusterId =
         message.kind === 'plan-announce'
           ? message.clusterId

@@ -246,6 +246,11 @@ describe('a boot', () => {
       symlinkSync('/usr/lib/muster/airgap/old.tar', join(machine.root, images, 'old.tar'))
     })
     await applyEarly(machine)
-    expect(readdirSync(join(machine.root, images))).toEqual(['new.tar', 'own.tar'])
+    expect(readdirSync(join(machine.root, images))).toEqual([
+      '.cache.image',
+      '.cache.json',
+      'new.tar',
+      'own.tar',
+    ])
   })
 })
