@@ -56,19 +56,19 @@ afterAll(async () => {
   for (const dismiss of dismissals) dismiss()
 })
 
-step('the ISO comes up serving its application', async () => {
+scenario('the ISO comes up serving its application', async () => {
   await muster(`kubeconfig --wait --timeout ${400 * timeFactor}s`)
   await whileWriting(owner.lab, () => answerTo(owner.lab, '/', /^1\.0\.0$/))
   await expect.poll(() => muster('app status'), patience).toMatch(/ledger .* running/)
   expect(await versions()).toEqual(['1.0.0', '1.0.0', '1.0.0'])
 })
 
-step('a new release', async () => {
+scenario('a new release', async () => {
   await whileWriting(owner.lab, () => muster('app apply out/ledger-2.0.0.app'))
   await answerTo(owner.lab, '/', /^2\.0\.0$/)
 })
 
-step('a backup and its restore', async () => {
+scenario('a backup and its restore', async () => {
   const { lab } = owner
   const before = committedRows(lab)
   await whileWriting(lab, () => muster('volume backup ledger/rows'))
@@ -78,7 +78,7 @@ step('a backup and its restore', async () => {
   resetCommitted(lab, before)
 })
 
-step('a move of the volume', async () => {
+scenario('a move of the volume', async () => {
   const from = await ledgerHost()
   const to = hosts.find((host) => host !== from)!
   await whileWriting(owner.lab, async () =>
@@ -87,13 +87,13 @@ step('a move of the volume', async () => {
   expect(await ledgerHost()).toBe(to)
 })
 
-step('an OS rollout', async () => {
+scenario('an OS rollout', async () => {
   await muster(`iso --base ${owner.home}/1.1.0/muster.base ${k3sFlag}`)
   await whileWriting(owner.lab, () => muster('rollout start'))
   expect(await versions()).toEqual(['1.1.0', '1.1.0', '1.1.0'])
 })
 
-step('an orderly reboot, which lets the pod end and keeps only what persists', async () => {
+scenario('an orderly reboot, which lets the pod end and keeps only what persists', async () => {
   const { lab } = owner
   const host = await ledgerHost()
   const stops = async (): Promise<number> => Number(await answerTo(lab, '/cgi-bin/stops', /^\d+\n$/))
@@ -107,7 +107,7 @@ step('an orderly reboot, which lets the pod end and keeps only what persists', a
   expect(await owner.on(host, 'find /var/lib -maxdepth 2 -name mark')).toBe('/var/lib/rancher/mark')
 })
 
-step('a power cut of the whole site, just after the pod has started', async () => {
+scenario('a power cut of the whole site, just after the pod has started', async () => {
   const { lab } = owner
   await whileWriting(lab, async () => {
     // What the node has recorded about a new pod is not on its disk yet.
@@ -125,7 +125,7 @@ it('sees no socket of this computer, and leaves the real site folder as it was',
 })
 
 /** After a step that fails, the others are skipped. */
-function step(title: string, play: () => Promise<void>): void {
+function scenario(title: string, play: () => Promise<void>): void {
   it(`keeps every row: ${title}`, async (context) => {
     context.skip(unfinished !== '', `"${unfinished}" failed before`)
     unfinished = title
