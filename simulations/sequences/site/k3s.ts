@@ -110,7 +110,12 @@ export function kubernetesOf(machine: Machine): Kubernetes {
     names: { onNode: nothing, inPods: nothing },
     volumes: shop
       ? new Volumes(layoutUnder(machine.name), { ask: (_, request) => shop.ask(request) })
-      : { list: async () => [], inspect: async () => ({ missing: [], orphaned: [] }), publish: nothing },
+      : {
+          list: async () => [],
+          others: async () => [],
+          inspect: async () => ({ missing: [], orphaned: [] }),
+          publish: nothing,
+        },
     probe: { install: nothing, remove: nothing, check: async () => ({ kind: 'working' }) },
     nodeStatus: { publish: done, markUnknown: done, record: done },
     hasApps: async () => machine.appCluster && Object.keys(machine.appCluster.records).length > 0,
