@@ -28,7 +28,7 @@ export const features: Readonly<Record<string, Step>> = {
   'path MTU': lab('application', 'drops large packets'),
   forwarder: lab('application', 'kill -9'),
   'configuration rollouts': lab('application', 'config apply'),
-  'image rollouts': lab('application', 'image rollout'),
+  'image rollouts': lab('whole', 'an OS rollout'),
   'replacement of a server': lab('application', 'replacement'),
   rekey: lab('application', 'rekey'),
   recover: lab('application', 'recover'),

@@ -14,8 +14,8 @@ import {
 import { shopScenario } from './application/scenario.ts'
 import { steps } from './application/steps.ts'
 
-// Three later steps cut the power too, so CI does it to one node only.
-const leftOut = isExhaustive ? /^bootstrap/ : /^bootstrap|(second|third) node$/
+// In CI, whole.lab.ts rolls out an image, and three later steps cut the power.
+const leftOut = isExhaustive ? /^bootstrap/ : /^bootstrap|^image rollout|^power cut/
 const later = Object.fromEntries(Object.entries(steps).filter(([title]) => !leftOut.test(title)))
 const replacement = 'replacement from the first ISO'
 

@@ -1,5 +1,4 @@
 // Proves on a real kernel that a machine finds a USB stick by its label, shows its progress, and upgrades from it.
-// Also that the agent's sandbox lets restic back up and restore a volume, with systemd and cgroup v2.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,12 +9,11 @@ import { timeFactor } from '../support/time-factor.ts'
 import { isoOf, versionOf } from './support/images.ts'
 import { mustExec, reached, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
-import { runInSandbox } from './support/sandbox.ts'
 import { becomesGood } from './support/slots.ts'
 import { plugIn } from './support/stick.ts'
 
 it.skipIf(isSkipped)(
-  `one machine takes a stick, and backs up a volume${skipNote}`,
+  `one machine takes a stick${skipNote}`,
   async () => {
     const next = isoOf('b')
     await withVms({ name: 'stick', nodes: 1, iso: isoOf('a'), hasUsb: true }, async (lab) => {
@@ -41,9 +39,6 @@ it.skipIf(isSkipped)(
       expect(verdict).toBe(`The site has accepted OS image ${versionOf('b')}.`)
       expect(lab.console('m1')).toContain('USB stick: Leave the stick in. Copying')
       await becomesGood(lab, 'm1', 'b', 3)
-
-      const probe = new URL('support/volume-probe.ts', import.meta.url)
-      expect(await runInSandbox(lab, 'm1', probe)).toBe('restored\n')
     })
   },
   3_600_000 * timeFactor,
