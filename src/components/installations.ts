@@ -36,6 +36,17 @@ export interface HoldsImageSets {
   readonly imageSets?: Pick<ImageSetStore, 'seed' | 'keep'>
 }
 
+/** `nice` counts only within a cgroup. In the agent's, whose weight is high, the image writer would starve k3s. */
+const ownScope = [
+  'systemd-run',
+  '--scope',
+  '--quiet',
+  '--collect',
+  '--description=muster: image writer',
+  '--property=CPUWeight=50',
+  '--',
+]
+
 /** What a node on the muster image can boot: the images in its slots, and its configuration. */
 export async function createInstallations({
   root,
@@ -43,7 +54,8 @@ export async function createInstallations({
   say,
 }: InstallationsInit): Promise<Installations & HoldsImageSets> {
   const installer = createInstaller()
-  const writer = [...thisProgram(), 'machine', 'write-release', ...(root ? ['--root', root] : [])]
+  const command = [...thisProgram(), 'machine', 'write-release']
+  const writer = root ? [...command, '--root', root] : [...ownScope, ...command]
   const directory = join(root, systemPaths.persistent, persistentNames.imageSet)
   const imageSets = new ImageSetStore({
     directory,

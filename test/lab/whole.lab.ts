@@ -91,6 +91,8 @@ scenario('an OS rollout', async () => {
   await muster(`iso --base ${owner.home}/1.1.0/muster.base ${k3sFlag}`)
   await whileWriting(owner.lab, () => muster('rollout start'))
   expect(await versions()).toEqual(['1.1.0', '1.1.0', '1.1.0'])
+  const logs = hosts.map((host) => owner.lab.log(host)).join('')
+  expect(/Started .*muster: image writer/.test(logs), 'the writer has a cgroup of its own').toBe(true)
 })
 
 scenario('an orderly reboot, which lets the pod end and keeps only what persists', async () => {

@@ -21,7 +21,7 @@ import { cableTo } from './support/lan-laptop.ts'
 import { mustExec, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
-const owner = new Owner('worker')
+const owner = new Owner('worker', 45)
 const muster = (words: string): Promise<string> => owner.on('laptop', `muster ${words}`)
 const kubectl = (words: string): Promise<string> => owner.on('h1', `kubectl -n ledger ${words}`)
 
@@ -53,7 +53,7 @@ it.skipIf(isSkipped)(`an emulated worker keeps every row of its pod${skipNote}`,
       (await mustExec(vms, 'm1', ['sh', '-ec', script])).trim()
     const step = async (title: string, version: string, work: () => Promise<unknown>): Promise<void> => {
       const startedAt = performance.now()
-      await whileWriting(owner.lab, work)
+      await whileWriting(owner.lab, work, 5)
       await checkRows(owner.lab)
       expect(await onWorker('. /etc/os-release; echo $IMAGE_VERSION')).toBe(version)
       expect(await onWorker('systemctl --failed --no-legend')).toBe('')

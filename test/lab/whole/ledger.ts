@@ -62,11 +62,11 @@ export function resetCommitted(lab: Lab, rows: readonly string[]): void {
 }
 
 /** The client adds rows during the work, and until three more are acknowledged after it. */
-export async function whileWriting(lab: Lab, work: () => Promise<unknown>): Promise<void> {
+export async function whileWriting(lab: Lab, work: () => Promise<unknown>, restSeconds = 0.3): Promise<void> {
   const script = `while :; do for url; do
     row=$(date +%s%N)
     [ "$(${curl} "$url/cgi-bin/add?$row")" != committed ] || echo "$row" >>"$0"
-    sleep 0.3
+    sleep ${restSeconds}
   done; done`
   const client = await lab.spawn('laptop', ['sh', '-c', script, committedFile(lab), ...urlsOf(lab)])
   try {

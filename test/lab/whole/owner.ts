@@ -9,7 +9,6 @@ import { timeFactor } from '../../support/time-factor.ts'
 import { provideHelm } from '../../support/tools.ts'
 import { packTarball } from '../support/laptop.ts'
 
-const commandMs = 600_000 * timeFactor
 const sshKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl\n'
 
 /** Somebody who has installed the tarball, and has no checkout. */
@@ -17,8 +16,10 @@ export class Owner {
   readonly home: string
   /** The name of the rehearsal. */
   readonly name: string
+  readonly #commandMs: number
 
-  constructor(name: string) {
+  constructor(name: string, commandMinutes = 10) {
+    this.#commandMs = commandMinutes * 60_000 * timeFactor
     this.name = name
     this.home = join(tmpdir(), `muster-owner-${name}`)
   }
@@ -57,7 +58,7 @@ export class Owner {
     environment['PATH'] = `${this.home}/bin:${dirname(await provideHelm())}:${environment['PATH']}`
     const { code, stdout, stderr } = await run(['env', '--chdir', this.home, 'sh', '-ec', script], {
       environment,
-      timeoutMs: commandMs,
+      timeoutMs: this.#commandMs,
     })
     assert.equal(code, 0, `${script}: ${stdout}${stderr}`)
     return stdout
@@ -66,7 +67,7 @@ export class Owner {
   /** Runs a script on a host of the rehearsal, or on its `laptop`. Returns its stdout. */
   async on(machine: string, script: string): Promise<string> {
     const { code, stdout, stderr } = await this.lab.exec(machine, ['sh', '-ec', script], '', {
-      timeoutMs: commandMs,
+      timeoutMs: this.#commandMs,
     })
     assert.equal(code, 0, `${script} on ${machine}: ${stdout}${stderr}`)
     return stdout.trim()
