@@ -35,6 +35,8 @@ scenario('finds the site, and logs in to a node by its name', async (lab) => {
   )
   writeFileSync(join(home, 'words'), 'a long passphrase\n')
   await shell('muster init --machines 1 --ssh-key ~/login.pub; sed -i /^hostname/d site.yaml')
+  // The lab's switch forwards at once.
+  appendFileSync(join(home, 'shop/site.yaml'), '  bootstrap: { delay: 10s }\n')
   configure(lab, 'h1', readFileSync(join(home, 'shop/site.yaml'), 'utf8'))
   await lab.start('h1')
   expect(await shell('muster kubeconfig --wait; muster dashboard')).toContain('h1')
