@@ -134,7 +134,8 @@ describe.skipIf(!hasFaketime)('three servers and a worker (skipped without libfa
     write(pathOn(lab, roles.servers[0]!, ntpMark), '')
     const arePodsEnded = (): boolean =>
       lab.hosts.every(({ name }) => readFileSync(pathOn(lab, name, podsMark), 'utf8') === '1')
-    await until(lab, 'the pods of every host are restarted', 60, arePodsEnded)
+    // Clocks are compared every 30 s, and a node that is still ready announces its restart for a minute.
+    await until(lab, 'the pods of every host are restarted', 150, arePodsEnded)
     await allWell(lab, 0)
     for (const host of roles.servers) {
       expect(startsInDays(readFileSync(adminCertificate(lab, host)))).toBe(0)

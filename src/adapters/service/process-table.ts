@@ -20,9 +20,9 @@ export async function markOf(pid: number): Promise<ProcessMark | undefined> {
   return orElse(() => ({ pid, startTime, boot: currentBootId() }), undefined)
 }
 
-/** Whether a mark was made before the last reboot. */
+/** Whether a mark was made before the last reboot. A container or a lab host keeps its boot id, but gets a new process 1. */
 export async function isOfEarlierBoot(mark: ProcessMark): Promise<boolean> {
-  return mark.boot !== currentBootId()
+  return mark.boot !== currentBootId() || Number(mark.startTime) < Number((await markOf(1))?.startTime ?? 0)
 }
 
 function currentBootId(): string {

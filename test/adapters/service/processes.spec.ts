@@ -91,14 +91,17 @@ describe('a plain supervisor', () => {
     expect((await second.state('k3s')).state).toBe('stopped')
   })
 
-  it('takes up none of an earlier boot', async () => {
+  it.each([
+    ['machine', /"boot":"[^"]+"/, '"boot":"earlier"'],
+    ['container', /"startTime":"\d+"/, '"startTime":"-1"'],
+  ])('takes up none of an earlier boot of its %s', async (_, field, earlier) => {
     const first = supervisor()
     await first.start(unit(forever))
     const { pid } = await first.state('k3s')
     first.close()
     process.kill(pid ?? 0, 'SIGKILL')
     const path = join(directory, 'k3s/service.json')
-    writeFileSync(path, readFileSync(path, 'utf8').replace(/"boot":"[^"]+"/, '"boot":"earlier"'))
+    writeFileSync(path, readFileSync(path, 'utf8').replace(field, earlier))
     const second = supervisor()
     expect((await second.state('k3s')).state).toBe('stopped')
     // Longer than between two looks: a service of this boot would run again by then.
