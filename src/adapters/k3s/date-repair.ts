@@ -38,6 +38,8 @@ export class K3sDateRepair implements DateRepair {
    * are not valid yet. After a jump, ends the pods: the kubelet starts them again with new tokens.
    */
   async beforeStart(): Promise<void> {
+    // Read first, so that a step during this call still shows afterwards.
+    const bootTimeMs = this.#bootTimeMs()
     const { certificates, hasJumped } = await this.inspect()
     for (const { kind, path } of replaceable(certificates, this.#nowMs())) {
       // The same request as that of `k3s certificate rotate`: the new certificate keeps the names of the old one.
@@ -45,7 +47,7 @@ export class K3sDateRepair implements DateRepair {
       else await rename(path, `${path}.invalid`)
     }
     if (hasJumped) await endPods(this.#layout.root, Object.values(units))
-    await this.#mark()
+    await this.#mark(bootTimeMs)
   }
 
   /** When the machine booted, by the clock as it is now. Only a step changes it: the uptime includes a suspend. */
@@ -60,8 +62,8 @@ export class K3sDateRepair implements DateRepair {
     return isJump(this.#bootTimeMs() - markedMs)
   }
 
-  async #mark(): Promise<void> {
+  async #mark(bootTimeMs: number): Promise<void> {
     await mkdir(dirname(this.#markPath), { recursive: true })
-    await writeFile(this.#markPath, `${this.#bootTimeMs()}\n`)
+    await writeFile(this.#markPath, `${bootTimeMs}\n`)
   }
 }

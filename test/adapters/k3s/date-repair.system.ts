@@ -82,6 +82,17 @@ it.each([
   },
 )
 
+it.each([0, 1, 2])('misses no step that comes after reading the clock %s times in a start', async (reads) => {
+  const kill = join(root, 'sys/fs/cgroup/kubepods/cgroup.kill')
+  write(kill, '')
+  await repair().beforeStart()
+  let left = reads
+  offsetMs = -2 * hourMs
+  await new K3sDateRepair(root, () => Date.now() + (left-- > 0 ? 0 : offsetMs)).beforeStart()
+  await repair().beforeStart()
+  expect(readFileSync(kill, 'utf8')).toBe('1')
+})
+
 it('reissues a certificate with its names, and only if the same CA signed it', async () => {
   const made = new X509Certificate(await leaf(0))
   expect(made.subjectAltName).toBe('DNS:k8s.example.org, IP Address:192.0.2.1')
