@@ -97,6 +97,24 @@ it('blames only pods of this change', async () => {
   ])
 })
 
+it('blames a ready pod only for a restart since the change', async () => {
+  const restarted = (name: string, finishedAt: string): object => ({
+    ...pod(name, 'ReplicaSet', before, {}),
+    status: {
+      conditions: [{ type: 'Ready', status: 'True' }],
+      containerStatuses: [
+        { name, restartCount: 1, lastState: { terminated: { exitCode: 255, finishedAt } } },
+      ],
+    },
+  })
+  const { workloads } = clusterOf({
+    pods: [restarted('earlier', before), restarted('since', change)],
+    secrets: [{ metadata: { creationTimestamp: change } }],
+    deployments: [{ metadata: metadataOf('web') }],
+  })
+  expect(await workloads.diagnose('shop', ['web'])).toEqual([expect.stringMatching(/^pod since/)])
+})
+
 it('deletes only the replaced pods that a shutdown has ended', async () => {
   const cluster = clusterOf({ pods })
   await deleteShutdownPods(cluster)

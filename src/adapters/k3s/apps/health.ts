@@ -2,7 +2,7 @@ import { isReady, type KubeObject } from '../kube-objects.ts'
 
 interface ContainerState {
   readonly waiting?: { readonly reason?: string; readonly message?: string }
-  readonly terminated?: { readonly reason?: string; readonly exitCode: number }
+  readonly terminated?: { readonly reason?: string; readonly exitCode: number; readonly finishedAt?: string }
 }
 
 interface ContainerStatus {
@@ -77,6 +77,14 @@ function containersOf({ status }: Pod): readonly ContainerStatus[] {
 
 export function restartsOf(pod: Pod): number {
   return containersOf(pod).reduce((sum, { restartCount }) => sum + restartCount, 0)
+}
+
+/** @param since a time as Kubernetes writes it */
+export function hasRestartedSince(pod: Pod, since: string): boolean {
+  return containersOf(pod).some(
+    ({ restartCount, lastState }) =>
+      restartCount > 0 && (lastState?.terminated?.finishedAt ?? since) >= since,
+  )
 }
 
 /** Why a pod does not work, if its status tells. Never its termination message, which is the container's own output. */

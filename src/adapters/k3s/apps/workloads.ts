@@ -9,6 +9,7 @@ import { hasEndedByShutdown } from '../shutdown-pods.ts'
 import type { AdminApi, ObjectName } from './admin-api.ts'
 import {
   faultOf,
+  hasRestartedSince,
   isAvailable,
   isFailing,
   isOutdated,
@@ -156,7 +157,7 @@ export class KubeWorkloads implements Workloads {
     // Hooks and tests carry no mark of their release.
     const hooks = pods.filter(({ metadata }) => (metadata.ownerReferences?.[0]?.kind ?? 'Job') === 'Job')
     const failing = [...own, ...hooks].filter(isFailing)
-    const suspects = failing.length > 0 ? failing : own.filter((pod) => restartsOf(pod) > 0)
+    const suspects = failing.length > 0 ? failing : own.filter((pod) => hasRestartedSince(pod, since))
     const faults = await Promise.all(suspects.slice(0, faultsMax).map((pod) => this.#describe(pod)))
     if (failing.length > 0) return faults
     const claims = await this.#api.list<Claim>(within(namespace, 'persistentvolumeclaims'))
