@@ -21,6 +21,7 @@ interface Volume extends Named {
   readonly spec: {
     readonly persistentVolumeReclaimPolicy: string
     readonly local?: { readonly path: string }
+    readonly hostPath?: { readonly path: string }
   }
   readonly status: { readonly phase?: string }
 }
@@ -49,8 +50,8 @@ export function runLocalPath(
       if (status.phase !== 'Released' || spec.persistentVolumeReclaimPolicy !== 'Delete') continue
       log('info', `Deleting volume ${metadata.name}`)
       // Any other path may be one of the machine that runs the lab.
-      if (spec.local && dirname(spec.local.path) === storage)
-        rmSync(spec.local.path, { recursive: true, force: true })
+      const path = (spec.local ?? spec.hostPath)?.path
+      if (path && dirname(path) === storage) rmSync(path, { recursive: true, force: true })
       await client.delete(`${volumesPath}/${metadata.name}`)
     }
   })
@@ -72,10 +73,11 @@ async function provision(
 ): Promise<void> {
   const { name, namespace, uid } = metadata
   const { storageClassName, accessModes } = spec
-  const { reclaimPolicy } = await client.send<{ readonly reclaimPolicy: string }>(
+  const { reclaimPolicy, metadata: ofClass } = await client.send<Named & { readonly reclaimPolicy: string }>(
     'GET',
     `/apis/storage.k8s.io/v1/storageclasses/${storageClassName}`,
   )
+  const type = metadata.annotations?.['volumeType'] ?? ofClass.annotations?.['defaultVolumeType']
   const path = join(storage, `pvc-${uid}_${namespace}_${name}`)
   mkdirSync(path, { recursive: true, mode: 0o700 })
   chmodSync(path, 0o777)
@@ -91,7 +93,7 @@ async function provision(
       capacity: spec.resources.requests,
       persistentVolumeReclaimPolicy: reclaimPolicy,
       claimRef: { apiVersion: 'v1', kind: 'PersistentVolumeClaim', name, namespace, uid },
-      local: { path },
+      ...(type === 'local' ? { local: { path } } : { hostPath: { path, type: 'DirectoryOrCreate' } }),
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
     },
   })

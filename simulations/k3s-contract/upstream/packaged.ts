@@ -29,7 +29,10 @@ export function stageManifests(directory: string, settings: Settings, disabled: 
 const storageClass = {
   apiVersion: 'storage.k8s.io/v1',
   kind: 'StorageClass',
-  metadata: { name: 'local-path', annotations: { 'storageclass.kubernetes.io/is-default-class': 'true' } },
+  metadata: {
+    name: 'local-path',
+    annotations: { 'storageclass.kubernetes.io/is-default-class': 'true', defaultVolumeType: 'local' },
+  },
   provisioner,
   volumeBindingMode: 'WaitForFirstConsumer',
   reclaimPolicy: 'Delete',
