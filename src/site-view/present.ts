@@ -77,7 +77,7 @@ export function presentView({ site, events, gaps = [], plans, backups, volumes =
     backups: backups.map(({ id, takenAt, bytes, revision, holders }) => ({
       id: id.slice(0, 12),
       ageMs: age(takenAt * 1_000),
-      size: bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`,
+      size: bytesText(bytes),
       revision,
       holders: holders.map(nameOf),
     })),

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import type { BackupItem, BackupList, BackupReport } from '../../api/resources.ts'
 import { shortId } from '../../core/model/ids.ts'
 import { membersMax } from '../../core/model/limits.ts'
+import { bytesText } from '../../core/status/phrases.ts'
 import { type Column, formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
 import { didYouMean, usage, wholeNumber } from '../arguments.ts'
@@ -129,7 +130,7 @@ async function save(invocation: Invocation): Promise<void> {
     ...optionsOf(invocation),
     id: flags.text('id'),
   })
-  const facts = `${isPinned ? 'pinned' : `revision ${revision}`}, ${sizeText(bytes)}, taken ${dateText(takenAt)}`
+  const facts = `${isPinned ? 'pinned' : `revision ${revision}`}, ${bytesText(bytes)}, taken ${dateText(takenAt)}`
   terminal.stdout.write(`Saved backup ${id.slice(0, 12)} to ${path} (${facts}).\n`)
   terminal.stderr.write(`${volumesNote}\n`)
 }
@@ -148,7 +149,7 @@ async function list(invocation: Invocation): Promise<void> {
     { title: 'CLUSTER', of: ({ clusterId }) => clusterId.slice(0, 12), wide: isOneCluster },
     { title: 'EPOCH', of: ({ epoch }) => String(epoch) },
     { title: 'REVISION', of: ({ revision, isPinned }) => (isPinned ? 'pinned' : String(revision)) },
-    { title: 'SIZE', of: ({ bytes }) => sizeText(bytes) },
+    { title: 'SIZE', of: ({ bytes }) => bytesText(bytes) },
     { title: 'K3S', of: ({ k3sVersion }) => k3sVersion, wide: true },
     { title: 'TAKEN BY', of: ({ signer }) => nameOf(signer), wide: true },
     { title: 'COPIES ON', of: ({ holders }) => holders.map(nameOf).toSorted().join(', ') },
@@ -169,7 +170,7 @@ async function verify(invocation: Invocation): Promise<void> {
 }
 
 function reportText(path: string, report: BackupReport): string {
-  const content = `${sizeText(report.snapshotBytes)} of etcd, the credentials of k3s, the plan`
+  const content = `${bytesText(report.snapshotBytes)} of etcd, the credentials of k3s, the plan`
   const lines = [
     `${path} is a valid${report.isPinned ? ' pinned' : ''} backup.`,
     `ID:       ${report.id}`,
@@ -188,8 +189,4 @@ function requireKey({ flags }: Invocation): void {
 
 function dateText(seconds: number): string {
   return new Date(seconds * 1_000).toISOString().replace('.000Z', 'Z')
-}
-
-function sizeText(bytes: number): string {
-  return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`
 }
