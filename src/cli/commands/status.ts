@@ -40,15 +40,25 @@ when it retries. \`-o wide\` also shows the conditions that are met.`,
     summary: 'Explain what blocks this node, and what to do about it',
     flags: { ...outputFlag, ...agentFlags },
     examples: ['muster why'],
-    run: async (invocation) => {
-      const client = await clientOf(invocation)
-      const answer = await client.why(optionsOf(invocation))
-      await printResource(invocation.terminal, formatOf(invocation), answer, () =>
-        answer.items.map((reason) => `${folded(reason, invocation.terminal.stdout.columns, 2)}\n`).join(''),
-      )
-    },
+    run: why,
   },
 ]
+
+/** Operations are recorded in Kubernetes, which may be what is broken. */
+const operationsMs = 10_000
+
+async function why(invocation: Invocation): Promise<void> {
+  const { terminal } = invocation
+  const [client, format, options] = [await clientOf(invocation), formatOf(invocation), optionsOf(invocation)]
+  const line = (text: string): string => `${folded(text, terminal.stdout.columns, 2)}\n`
+  const answer = await client.why(options)
+  await printResource(terminal, format, answer, () => answer.items.map(line).join(''))
+  if (format === 'json' || format === 'yaml') return
+  const signal = AbortSignal.any([invocation.signal, AbortSignal.timeout(operationsMs)])
+  const running = await client.operations({ signal }).catch(() => undefined)
+  for (const { title, phase, message } of running?.items ?? [])
+    terminal.stdout.write(line(`Under way: ${title} (${message || phase}).`))
+}
 
 /** Prints every change until the command is interrupted. On a terminal, ages keep counting between changes. */
 async function watch(invocation: Invocation): Promise<void> {

@@ -104,7 +104,11 @@ it.each([
 
 it('lists the operations, and lets only a reboot pass those that cannot be read', async () => {
   const board = boardOf(() => ({ ...underWay.volume, signer: 'ab'.repeat(32) }))
-  const { run } = await newSession({ 'GET /v1/operations': () => board.list() })
+  const { run } = await newSession({
+    'GET /v1/operations': () => board.list(),
+    'GET /v1/why': () => ({ apiVersion: 'muster/v1', kind: 'Why', items: ['Ready.'] }),
+  })
+  expect((await run('why')).stdout).toMatch(/^Ready.\nUnder way: the move of shop\/db to b/)
   expect((await run('get', 'operations')).stdout).toMatch(/volume +the move of shop\/db to b +stop +abababab/)
   expect(await board.blockerOf({ kind: 'app', namespaces: ['mail'] })).toBeUndefined()
   board.report('volume', () => Promise.reject(new Error('no quorum')))
