@@ -1,10 +1,10 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|registry|image|iso|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|iso|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
 // Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`), `application`, `app-transfer` and `app-apply`, which alone use `--k3s`; `image`,
 // `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
-// `registry`, which needs docker-registry and skopeo.
+// `registry`, which needs docker-registry and skopeo; `reflinks` (of `--gigabytes`), which needs xfsprogs.
 // `--wireguard-go` names a newer one. `formation` needs curl.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
 // an error; one that misses its goal is not.
@@ -37,6 +37,7 @@ import { measureRollOut } from './bench/roll-out.ts'
 import { measureSimulator } from './bench/simulator.ts'
 import { measureSite } from './bench/site.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
+import { measureReflinks } from './bench/reflinks.ts'
 import { measureVolumes } from './bench/volumes.ts'
 import { releasedProgram } from '../test/lab/support/release.ts'
 
@@ -58,6 +59,7 @@ const measurements = [
   'app-transfer',
   'app-apply',
   'volumes',
+  'reflinks',
   'registry',
   'image',
   'iso',
@@ -111,6 +113,8 @@ if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))
   figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))
 if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
+if (isWanted('reflinks'))
+  for (const size of flags.gigabytes) figures.push(...(await measureReflinks(Number(size))))
 if (isWanted('volumes'))
   for (const size of flags.gigabytes) figures.push(...(await measureVolumes(Number(size), flags.k3s)))
 if (isWanted('application')) figures.push(...(await measureApplication(runs, flags.k3s)))
