@@ -171,6 +171,7 @@ export const cases: readonly Sequence[] = [
     { nodes: 2, hasShop: true },
     { run: 'volume move, with another command', choices: { ...noFlags, phase: 'stop', other: 'upgrade' } },
   ),
+  fixed('volume-survivor-has-old-data', { nodes: 2, hasShop: true }, 'the survivor has missed a move'),
   fixed('volume-schedule', { nodes: 1, hasShop: true }, 'an hour passes'),
   fixed(
     'volume-disasters',

@@ -86,6 +86,11 @@ export const mutants: readonly Mutant[] = [
     'if (this.#hasRoom) ',
     '',
   ]),
+  mutant('volume-survivor-has-old-data', 'data', [
+    'client/recovery/epoch',
+    'isIntact ? noneOutdated',
+    'true ? noneOutdated',
+  ]),
   mutant('remove-succeeds-without-a-quorum', 'exit code', [
     'client/nodes',
     'await session.lostQuorum()',

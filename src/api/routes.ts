@@ -54,6 +54,7 @@ import type {
 } from './site-resources.ts'
 import type {
   OtherStorageList,
+  OutdatedVolumes,
   SignedVolumeCommand,
   VolumeBackup,
   VolumeBackupList,
@@ -64,6 +65,7 @@ import type {
   VolumeIntent,
   VolumeProposal,
   VolumeQuery,
+  VolumeSearch,
   VolumeSelection,
 } from './volume-resources.ts'
 
@@ -134,9 +136,11 @@ export interface Routes {
   'GET /v1/volumes/holdings': Call<VolumeHoldingList>
   /** Reads the off-site copies of volumes, and repairs them. */
   'POST /v1/volumes/verify': Stream<VolumeEvent<readonly VolumeCheck[]>, VolumeCheckRequest>
+  /** The directories whose volumes have later data, on a node or off-site. It changes nothing, and needs no quorum. */
+  'POST /v1/volumes/outdated': Stream<VolumeEvent<OutdatedVolumes>, VolumeSearch>
   /** How a move or a restore would go. It changes nothing. */
   'POST /v1/volumes/proposal': Stream<VolumeEvent<VolumeProposal>, VolumeIntent>
-  /** Starts or cancels one, or deletes data that is set aside. */
+  /** Starts or cancels one, sets outdated data aside, or deletes data that is set aside. */
   'POST /v1/volumes/command': Stream<VolumeEvent, SignedVolumeCommand>
   /** Follows a move or a restore to its end. */
   'GET /v1/volumes/operation': Stream<VolumeEvent, VolumeQuery>

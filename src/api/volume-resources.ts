@@ -76,6 +76,28 @@ export interface VolumeIntent {
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined
 }
 
+/** A key that may list and read the bucket, if the nodes' own may not. */
+export interface VolumeSearch {
+  readonly credentials?: VolumeIntent['credentials']
+}
+
+/** A directory that pods could still mount, although its volume has later data. */
+export interface OutdatedVolume {
+  readonly claim: string
+  readonly node: string
+  readonly nodeId: string
+  readonly path: string
+  /** The last off-site backup of the later data. */
+  readonly backup?: VolumeBackup | undefined
+}
+
+/** The outdated directories of the reachable nodes. */
+export interface OutdatedVolumes {
+  readonly items: readonly OutdatedVolume[]
+  /** Why an off-site target could not be read; empty if all could. */
+  readonly fault: string
+}
+
 /** What would happen to one volume. */
 export interface VolumeChange {
   readonly claim: string
@@ -116,6 +138,7 @@ export type VolumeCommand =
       /** Passwords by repository, sealed to the target. */
       readonly passwords: Readonly<Record<string, string>>
     }
+  | { readonly kind: 'withdraw'; readonly nodeId: string; readonly path: string; readonly history: string }
   | { readonly kind: 'cancel'; readonly id: string }
   | { readonly kind: 'discard'; readonly node: string; readonly path: string }
 

@@ -371,7 +371,7 @@ async function openPassword(
   )
 }
 
-async function submit(session: Session, command: VolumeCommand): Promise<void> {
+export async function submit(session: Session, command: VolumeCommand): Promise<void> {
   const { privateKeyText } = await (
     await session.key()
   ).open((await session.call('GET /v1/access')).operators)
@@ -411,7 +411,7 @@ async function claimsOf(
   })
 }
 
-async function request<R extends VolumeRoute>(
+export async function request<R extends VolumeRoute>(
   session: Session,
   route: R,
   body: RequestOf<R>,

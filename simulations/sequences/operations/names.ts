@@ -67,6 +67,7 @@ type VolumeFault =
   | 'moves are disturbed'
   | 'a repository is damaged'
   | 'an hour passes'
+  | 'the survivor has missed a move'
   | 'a reset meets a full disk'
   | 'a node that knows a password is banned'
 

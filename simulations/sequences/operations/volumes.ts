@@ -270,6 +270,26 @@ export const volumeFaults = {
     await owner.expect([{}])
   },
 
+  async 'the survivor has missed a move'(owner: Owner) {
+    const old = await dispensable(owner)
+    await owner.must(moving(owner, old), old)
+    await acceptLoss(owner)
+    await owner.run({ line: 'backup site.age', change: {} })
+    switchOff(owner, old)
+    await untilMissed(owner, owner.nodes[0]!, [old])
+    // The survivor has never heard of this node, so only the operator can vouch for its backups.
+    const to = await nodeThat(owner, ({ index }) => index > 2)
+    await owner.must(moving(owner, to), to)
+    await acceptLoss(owner)
+    const lost = owner.nodes.filter((node) => node !== to)
+    switchOff(owner, ...owner.nodes)
+    await old.boot()
+    await untilMissed(owner, old, lost)
+    await owner.must(`recover --lost ${lost[0]!.id} --yes ${owner.signed}`, old)
+    await sleep(5_000)
+    await owner.must(`${moving(owner)} --from-node ${to.id}`, old)
+  },
+
   async 'power cut at every step of a move'(owner: Owner) {
     for (let step = 1, hasFired = true; hasFired; step++) {
       const to = await elsewhere(owner)

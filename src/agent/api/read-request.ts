@@ -8,6 +8,7 @@ import type {
   SignedVolumeCommand,
   VolumeCheckRequest,
   VolumeIntent,
+  VolumeSearch,
   VolumeSelection,
 } from '../../api/volume-resources.ts'
 import type { Codec } from '../../core/model/codec.ts'
@@ -94,6 +95,7 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
     // The feature validates these with the schemas of its peer protocol.
     'POST /v1/volumes/backups': json(z.custom<VolumeSelection>(), '{}'),
     'POST /v1/volumes/verify': json(z.custom<VolumeCheckRequest>(), '{}'),
+    'POST /v1/volumes/outdated': json(z.custom<VolumeSearch>(), '{}'),
     'POST /v1/volumes/proposal': json(z.custom<VolumeIntent>(), '{}'),
     'POST /v1/volumes/command': json(z.custom<SignedVolumeCommand>(), '{}'),
     'GET /v1/volumes/operation': (_, url) => ({ id: url.searchParams.get('id') ?? '' }),

@@ -13,6 +13,7 @@ import { recoverVolumes } from '../volume-data.ts'
 import { waitFor } from '../wait.ts'
 import { checkFit, mayHaveReplacedKeys } from './fit.ts'
 import { type Submitted, submitIntent } from './intent.ts'
+import { describeOutdated, findOutdated, noneOutdated, withdrawOutdated } from './outdated.ts'
 import { type Intent, review } from './review.ts'
 import { noRevocations, revocationsOf } from './revocations.ts'
 import {
@@ -58,8 +59,10 @@ export async function restore(
     site.items.flatMap(({ self, nodeId }) => (self ? nodeId : [])),
   )
   const intent = await fromBackup(session, site, first, backup, options.rekey)
-  await review(session, site, { ...intent, action: 'restore' })
+  const outdated = await findOutdated(session, options)
+  await review(session, site, { ...intent, action: 'restore' }, describeOutdated(outdated))
   await uploadBackup(session, path)
+  await withdrawOutdated(session, site.history, outdated)
   return followWithVolumes(session, (await begin(session, site, intent)).site, options)
 }
 
@@ -111,7 +114,9 @@ export async function recover(session: Session, options: RecoverOptions): Promis
         revocations: noRevocations,
       }
     : await fromSurvivors(session, site, false, options)
-  await review(session, site, { ...intent, action: 'recover' })
+  const outdated = isIntact ? noneOutdated : await findOutdated(session, options)
+  await review(session, site, { ...intent, action: 'recover' }, describeOutdated(outdated))
+  await withdrawOutdated(session, site.history, outdated)
   return followWithVolumes(session, (await begin(session, site, intent)).site, options)
 }
 

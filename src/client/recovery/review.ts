@@ -20,7 +20,12 @@ export interface Intent {
 }
 
 /** Has the operator confirm everything that the request takes from the node. Throws ERR_NOT_CONFIRMED. */
-export async function review(session: Session, site: RecoveryResource, intent: Intent): Promise<void> {
+export async function review(
+  session: Session,
+  site: RecoveryResource,
+  intent: Intent,
+  more: Parameters<typeof reviewText>[0] = [],
+): Promise<void> {
   const { action, first, source, newKeys, revocations } = intent
   const absent = absentNodes(site).filter(({ nodeId }) => !site.banned.includes(nodeId))
   const addresses = [...revocations.bans.values()].flat()
@@ -44,6 +49,7 @@ export async function review(session: Session, site: RecoveryResource, intent: I
       ],
     ...describeSource(site, intent),
     ...(await describeVolumes(session, site, intent)),
+    ...more,
     ...(source === 'running' ? [] : await describeApps(session)),
     isRepeated && ['Again', 'The last restore used this backup too. It has finished, and this repeats it.'],
     newKeys && [

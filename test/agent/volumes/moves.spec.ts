@@ -12,8 +12,10 @@ import {
 import { Departure } from '../../../src/agent/features/volumes/protection/departure.ts'
 import type { Operation } from '../../../src/agent/features/volumes/protection/journal.ts'
 import { Operations } from '../../../src/agent/features/volumes/protection/operations.ts'
+import { findOutdated } from '../../../src/agent/features/volumes/protection/outdated.ts'
 import { plan } from '../../../src/agent/features/volumes/protection/planner.ts'
 import { presentVolumes } from '../../../src/agent/features/volumes/protection/present.ts'
+import { withdrawnFault } from '../../../src/agent/features/volumes/protection/provenance.ts'
 import { settlingOf } from '../../../src/agent/features/volumes/protection/settle.ts'
 import {
   backupsOf,
@@ -68,6 +70,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     offsite: [] as Catalog[],
     banned: [] as string[],
     pods: [] as object[],
+    isWriteOnly: false,
     cordoned: '',
     eviction: 201,
     journal: '',
@@ -112,7 +115,9 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     logger: silent,
     peers,
     inventory: { known: volumes, current: async () => volumes },
-    targets: () => [bucket],
+    targets: (key?: object) => [
+      world.isWriteOnly && !key ? { folders: () => Promise.reject(new Error('denied')) } : bucket,
+    ],
     board: boardOf(() => world.other),
   } as never
   const credentials = { accessKeyId: '', secretAccessKey: '' }
@@ -138,6 +143,7 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     time,
     objects,
     propose,
+    outdated: (hasKey: boolean) => findOutdated(parts, survey, hasKey ? credentials : undefined, work),
     peers,
     operations,
     leave,
@@ -456,6 +462,41 @@ it.each([true, false])(
     expect(world.log).toEqual(isVoter ? ['delete pod', 'set-aside', 'delete pod'] : [])
   },
 )
+
+it("finds an outdated directory by another node's, or in a bucket that only the command may read", async () => {
+  const { world, survey, outdated } = newSite(volumeOn(a))
+  Object.assign(world, { isWriteOnly: true, offsite: [catalogOf(gone, 1, 5)] })
+  survey.directories.push(directoryOn(a, 0))
+  expect(await outdated(false)).toEqual({ items: [], fault: 'denied' })
+  expect(await outdated(true)).toMatchObject({ items: [{ node: 'a', backup: { takenAt: 5 } }], fault: '' })
+  survey.directories.push(directoryOn(b, 1))
+  expect((await outdated(false)).items).toMatchObject([{ node: 'a' }])
+})
+
+it("takes no withdrawal for a confirmation of one worker's later data", async () => {
+  const { survey, propose } = newSite(volumeOn(a))
+  survey.directories.push({ ...directoryOn(a, 0, 'aside'), fault: withdrawnFault }, directoryOn(b, 1))
+  await expect(propose('recover')).rejects.toThrow('no other node confirms')
+})
+
+it('returns to withdrawn data only if the operator names its node, and then above the later data', async () => {
+  const { world, survey, propose } = newSite(volumeOn(a))
+  Object.assign(world, { isWriteOnly: true, offsite: [catalogOf(gone, 3, 5)] })
+  survey.directories.push(directoryOn(a, 0, 'aside'))
+  survey.copies.push(copyOn(a, catalogOf(a, 0)))
+  await expect(propose('move', { credentials: undefined })).rejects.toThrow('has had later data')
+  expect((await propose('move', { fromNode: a.id })).items).toMatchObject([
+    { earlier: pathOf(0), path: pathOf(4) },
+  ])
+})
+
+it("looks off-site if the volume's node has lost its repositories", async () => {
+  const { world, survey, propose } = newSite(volumeOn(a))
+  survey.directories.push(directoryOn(a, 0))
+  survey.copies.push(copyOn(b, catalogOf(a, 0)))
+  world.offsite.push(catalogOf(a, 0, 9))
+  expect((await propose('restore', { credentials: undefined })).changes[0]?.backup?.takenAt).toBe(9)
+})
 
 it('orders the backups of 0.4.0 as they were taken, and calls only those off-site that were uploaded', () => {
   const snapshots = [900, 5].flatMap((takenAt) => catalogOf(a, 0, takenAt).snapshots)

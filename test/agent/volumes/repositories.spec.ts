@@ -20,14 +20,18 @@ import { Directories } from '../../../src/agent/features/volumes/protection/dire
 import { Holdings } from '../../../src/agent/features/volumes/protection/holdings.ts'
 import { Protection } from '../../../src/agent/features/volumes/protection/index.ts'
 import { localSteps } from '../../../src/agent/features/volumes/protection/local-steps.ts'
+import { Orders } from '../../../src/agent/features/volumes/protection/orders.ts'
+import { withdraw } from '../../../src/agent/features/volumes/protection/outdated.ts'
 import type { Purpose } from '../../../src/agent/features/volumes/protection/passes.ts'
 import { Precedence } from '../../../src/agent/features/volumes/protection/precedence.ts'
+import { withdrawnFault } from '../../../src/agent/features/volumes/protection/provenance.ts'
 import { RepositoryStore } from '../../../src/agent/features/volumes/protection/store.ts'
 import type { Copy } from '../../../src/agent/features/volumes/protection/survey.ts'
 import { Taker } from '../../../src/agent/features/volumes/protection/taker.ts'
 import { keepUp } from '../../../src/agent/features/volumes/protection/upkeep.ts'
 import { Locks } from '../../../src/agent/features/volumes/work.ts'
 import type { OffsiteTarget, OpenRepository, VolumeTools } from '../../../src/core/model/volumes.ts'
+import { JsonCache } from '../../../src/system/json-cache.ts'
 import { sha256 } from '../../../src/system/sha256.ts'
 import { realTime } from '../../../src/system/time.ts'
 import { silent } from '../../support/controllers.ts'
@@ -107,6 +111,7 @@ async function newMachine(volume = volumeOn(self, 1)) {
     ...base,
     store,
     directories,
+    lastOrders: new JsonCache(join(root, 'orders.json')),
     locks: new Locks(),
     precedence: new Precedence(time),
     peers: peersOf([self, other], {
@@ -123,7 +128,8 @@ async function newMachine(volume = volumeOn(self, 1)) {
   await store.load()
   write(join(root, volume.path, 'rows'))
   const copies = new Copies(all as never)
-  const taker: Taker = new Taker(all as never, copies)
+  const survey = { copies: [] as Copy[] }
+  const taker: Taker = new Taker(all as never, copies, new Orders(all as never, { last: survey } as never))
   let protection: Protection
   const heldCopy = () => {
     const catalog = catalogOf(other, 0)
@@ -139,6 +145,7 @@ async function newMachine(volume = volumeOn(self, 1)) {
     directories,
     copies,
     heldCopy,
+    survey,
     parts: all,
     peers: all.peers,
     steps: localSteps(all as never, taker, copies),
@@ -153,6 +160,34 @@ async function newMachine(volume = volumeOn(self, 1)) {
       keepUp({ ...all, taker, copies } as never, { nodes: [], directories: [], copies: found }, work),
   }
 }
+
+it.each(['its state', 'a holder', 'the off-site target'])(
+  'numbers a backup above one from the future, which only %s still knows',
+  async (place) => {
+    const { world, take, current, store, copies, survey, parts } = await newMachine()
+    world.now = 3 * dayMs
+    await take()
+    const lost = current()!.catalog!
+    if (place === 'a holder') survey.copies.push(copyOn(other, lost))
+    if (place === 'the off-site target') world.targets.push(directoryTarget(newRoot()))
+    await copies.sendOffsite(current()!, work)
+    if (place !== 'its state') await parts.lastOrders.save({})
+    await store.delete(current()!)
+    world.now = dayMs
+    await take()
+    expect(current()!.catalog!.snapshots[0]!.order).toBe(lost.snapshots[0]!.order! + 1)
+  },
+)
+
+it('withdraws a directory only by a request for this node and this epoch', async () => {
+  const { parts } = await newMachine()
+  const request = { kind: 'withdraw', nodeId: self.id, path: pathOf(1), history: '' } as const
+  for (const change of [{ nodeId: other.id }, { history: 'earlier' }])
+    await expect(withdraw(parts as never, { ...request, ...change }, work)).rejects.toThrow('has changed')
+  await withdraw(parts as never, request, work)
+  const report = await new Protection(parts as never).responders.report(null, work, self.id)
+  expect(report.directories).toMatchObject([{ stage: 'aside', fault: withdrawnFault }])
+})
 
 async function withCheckDue() {
   const machine = await newMachine()

@@ -147,10 +147,18 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
       }),
       'POST /v1/volumes/verify': (body, response) =>
         stream(response, (protection, work) => protection.verify(body, work)),
+      'POST /v1/volumes/outdated': (body, response) =>
+        isUsed() || loading
+          ? stream(response, (protection, work) => protection.outdated(body, work))
+          : streamLines(
+              response,
+              time,
+              async (send) => void send({ kind: 'Done', result: { items: [], fault: '' } }),
+            ),
       'POST /v1/volumes/proposal': (body, response) =>
         stream(response, (protection, work) => protection.askServer('propose', body, work)),
       'POST /v1/volumes/command': (body, response) =>
-        stream(response, (protection, work) => protection.askServer('command', body, work)),
+        stream(response, (protection, work) => protection.command(body, work)),
       'GET /v1/volumes/operation': (query, response) =>
         stream(response, (protection, work) => protection.askServer('follow', query, work)),
       'GET /v1/volumes/download': ({ id }, response) =>

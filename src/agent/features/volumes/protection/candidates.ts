@@ -58,11 +58,17 @@ export async function candidatesOf(
   }
   const near = signedOf([], named ?? own?.name ?? '')
   const isOptional = !credentials && near.some(({ provenance }) => provenance === 'proven')
-  // Only the volume's node is sure to have the last backup: the holders may have been full or down.
+  const last = lastBackup(near.map(({ backup }) => backup))
+  // Only the volume's node is sure to have the last backup, unless it has lost its own: holders may have been full or down.
   if (
     isOptional &&
     !peers.wasRestored &&
-    survey.directories.some(({ path, peer }) => path === own?.path && peer.name === own.node)
+    own &&
+    last?.directory === directoryOf(own.path).name &&
+    last.places.includes(own.node) &&
+    survey.directories.some(
+      ({ path, peer, stage }) => stage === 'live' && path === own.path && peer.name === own.node,
+    )
   )
     return { backups: provenOf(near, peers.banned), offsite: [], fault: '' }
   const finding = findOffsite(parts, own ? namesOf(own) : [claim], credentials, signal)
@@ -77,23 +83,35 @@ export async function candidatesOf(
   return { backups: provenOf(signedOf(copies, volume), peers.banned), offsite: copies, fault }
 }
 
+type Named = Pick<LocalVolume, 'name' | 'claim' | 'path'>
+
 /** Its claim may have been renamed since its directory was made. */
-function namesOf({ claim, path }: LocalVolume): readonly string[] {
+function namesOf({ claim, path }: Named): readonly string[] {
   return [claim, directoryOf(path).claim]
 }
 
-/** The off-site repositories with a later generation of a volume than the cluster knows, and why there may be more. */
-export async function laterOffsite(
+/** The off-site repositories of a volume, and why there may be more. */
+export async function offsiteCopiesOf(
   parts: Parts,
-  volume: LocalVolume,
+  volume: Named,
   credentials: VolumeIntent['credentials'],
   signal: AbortSignal,
 ): Promise<{ readonly copies: readonly Copy[]; readonly fault: string }> {
   const finding = findOffsite(parts, namesOf(volume), credentials, signal)
   const { copies = [], fault = 'it is not responding' } =
     (await (credentials ? finding : within(parts.time, offsiteMs, finding))) ?? {}
+  return { copies: copies.filter(({ catalog }) => catalog.volume === volume.name), fault }
+}
+
+/** Those with a later generation than this directory. */
+export async function laterOffsite(
+  parts: Parts,
+  volume: Named,
+  credentials: VolumeIntent['credentials'],
+  signal: AbortSignal,
+): ReturnType<typeof offsiteCopiesOf> {
+  const { copies, fault } = await offsiteCopiesOf(parts, volume, credentials, signal)
   const isLater = ({ catalog }: Copy): boolean =>
-    catalog.volume === volume.name &&
     !parts.peers.banned.includes(catalog.owner) &&
     backupsIn(catalog).some(
       ({ directory }) => directoryOf(directory).generation > directoryOf(volume.path).generation,

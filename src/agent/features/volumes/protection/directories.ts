@@ -27,8 +27,11 @@ import { urgentFree } from './store.ts'
 export const stages = ['live', 'staged', 'held', 'aside', 'trash'] as const
 export type Stage = (typeof stages)[number]
 
-/** `clone`: a reflink copy that a backup reads. `moved`: an empty mark that a move has taken all of the directory's data. */
-type Place = Stage | 'clone' | 'moved'
+/**
+ * `clone`: a reflink copy that a backup reads. `moved`: an empty mark that a move has taken all of the directory's data.
+ * `withdrawn`: one that it was set aside for later data that nobody had confirmed.
+ */
+type Place = Stage | 'clone' | 'moved' | 'withdrawn'
 
 interface Staged {
   readonly snapshot: string
@@ -85,11 +88,18 @@ export class Directories {
     await mkdir(this.onDisk('moved', path), { recursive: true, mode: 0o700 }).catch(() => undefined)
   }
 
-  async unmark(path: string): Promise<void> {
-    const mark = this.onDisk('moved', path)
-    if (!(await exists(mark))) return
-    await rm(mark, { recursive: true })
+  async markWithdrawn(path: string): Promise<void> {
+    const mark = this.onDisk('withdrawn', path)
+    await mkdir(mark, { recursive: true, mode: 0o700 })
     await syncPath(dirname(mark))
+  }
+
+  async unmark(path: string): Promise<void> {
+    for (const mark of [this.onDisk('moved', path), this.onDisk('withdrawn', path)]) {
+      if (!(await exists(mark))) continue
+      await rm(mark, { recursive: true })
+      await syncPath(dirname(mark))
+    }
   }
 
   /** Restores a snapshot beside its place. After an earlier one, only the difference is written. */

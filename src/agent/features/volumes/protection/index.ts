@@ -1,10 +1,14 @@
+import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { OperationItem, VolumeItem } from '../../../../api/site-resources.ts'
 import type {
+  OutdatedVolumes,
+  SignedVolumeCommand,
   VolumeBackup,
   VolumeCheck,
   VolumeCheckRequest,
   VolumeHolding,
+  VolumeSearch,
   VolumeSelection,
 } from '../../../../api/volume-resources.ts'
 import { volumeDefaults } from '../../../../config/backup.ts'
@@ -13,6 +17,8 @@ import type { Hash, NodeId } from '../../../../core/model/ids.ts'
 import type { LocalVolume } from '../../../../core/model/volumes.ts'
 import { listed } from '../../../../core/status/phrases.ts'
 import { usage } from '../../../../errors/index.ts'
+import { exists } from '../../../../system/files.ts'
+import { JsonCache } from '../../../../system/json-cache.ts'
 import { sha256InPool } from '../../../../system/sha256.ts'
 import { within } from '../../../../system/time.ts'
 import { type Controller, Wakeup } from '../../../runtime/controller.ts'
@@ -27,10 +33,13 @@ import { Journal } from './journal.ts'
 import { localSteps } from './local-steps.ts'
 import { type Messages, type Report, schemas, selectionSchema } from './messages.ts'
 import { Operations } from './operations.ts'
+import { Orders } from './orders.ts'
+import { findOutdated, withdrawalIn } from './outdated.ts'
 import type { Inventory, Parts } from './parts.ts'
 import { Peers, type Responders } from './peers.ts'
 import { Precedence } from './precedence.ts'
 import { presentVolumes } from './present.ts'
+import { withdrawnFault } from './provenance.ts'
 import { hashOf, lostPacksMax, readFileList } from './repository.ts'
 import { Schedule } from './schedule.ts'
 import { RepositoryStore } from './store.ts'
@@ -72,6 +81,7 @@ export async function startProtection(
     inventory,
     peers,
     directories,
+    lastOrders: new JsonCache(join(context.root, context.config.stateDirectory, 'volume-orders.json')),
     locks: new Locks(),
     precedence: new Precedence(context.time),
   })
@@ -95,7 +105,7 @@ export class Protection {
     const copies = (this.#copies = new Copies(parts))
     const surveyor = (this.#surveyor = new Surveyor(parts))
     this.#holdings = new Holdings(parts)
-    const taker = new Taker(parts, copies)
+    const taker = new Taker(parts, copies, new Orders(parts, surveyor))
     const schedule = (this.#schedule = new Schedule({ ...parts, taker, copies, surveyor }))
     const operations = new Operations(parts, surveyor)
     const none = (): null => null
@@ -248,6 +258,20 @@ export class Protection {
     })
   }
 
+  async outdated(search: VolumeSearch, work: Work): Promise<OutdatedVolumes> {
+    const { credentials } = schemas.verify[0].safeParse({ ...search, volume: '' }).data ?? malformed()
+    return findOutdated(this.#parts, await this.#surveyor.take(patientAttempts), credentials, work)
+  }
+
+  /** A withdrawal goes to the node of its directory, because no server may be left. */
+  command(body: SignedVolumeCommand, work: Work): Promise<null> {
+    const signed = schemas.command[0].safeParse(body).data ?? malformed()
+    const node = withdrawalIn(signed.text)?.nodeId
+    return node === undefined
+      ? this.askServer('command', signed, work)
+      : this.#parts.peers.ask(node, 'command', signed, work, 30_000)
+  }
+
   /** Asks this node if it is a server, or else another. If that one dies, it asks the next. */
   async askServer<K extends 'propose' | 'command' | 'follow' | 'evacuate'>(
     kind: K,
@@ -341,7 +365,10 @@ export class Protection {
         ({ spare }) => spare < 0,
         () => false,
       ),
-      fault: this.#schedule.faultOf(path),
+      fault:
+        stage === 'aside' && (await exists(directories.onDisk('withdrawn', path)))
+          ? withdrawnFault
+          : this.#schedule.faultOf(path),
     }))
     return {
       directories: await Promise.all(found),

@@ -20,6 +20,7 @@ import { pathAt } from './directories.ts'
 import { Driver, stuckMs } from './driver.ts'
 import { describe, Journal, nodesOf, type Operation } from './journal.ts'
 import { commandSchema, type Messages } from './messages.ts'
+import { withdraw, withdrawalIn } from './outdated.ts'
 import type { Parts } from './parts.ts'
 import { type Plan, plan, type PlanRequest } from './planner.ts'
 import { settlingOf } from './settle.ts'
@@ -88,8 +89,9 @@ export class Operations implements Controller {
       !crypto.verifyOperator(signer, 'muster/volume-command/1', { text }, Buffer.from(signature, 'hex'))
     )
       throw failure('the request is not signed by an operator key', 'See `muster access`.')
-    const command = commandSchema.parse(parseJson(text))
+    const command = withdrawalIn(text) ?? commandSchema.parse(parseJson(text))
     audit({ kind: 'volume', wish: wishOf(command), signer, signature })
+    if (command.kind === 'withdraw') return withdraw(this.#parts, command, work)
     if (command.kind === 'start') return this.#start(command, signer, work)
     if (command.kind === 'discard') return this.#discard(command, work)
     await this.#journal.update((current) => {
@@ -367,6 +369,7 @@ function isRepeated(
 }
 
 function wishOf(command: VolumeCommand): string {
+  if (command.kind === 'withdraw') return `set aside the outdated data of ${directoryOf(command.path).claim}`
   if (command.kind === 'cancel') return 'cancel the move or restore of a volume'
   if (command.kind === 'discard')
     return `discard the data of ${directoryOf(command.path).claim} that ${command.node} has set aside`

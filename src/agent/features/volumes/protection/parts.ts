@@ -1,6 +1,7 @@
 import type { VolumePorts } from '../../../../components/volumes.ts'
 import type { VolumeSettings } from '../../../../config/backup.ts'
 import type { LocalVolume } from '../../../../core/model/volumes.ts'
+import type { JsonCache } from '../../../../system/json-cache.ts'
 import type { Audit } from '../../../operations/audit.ts'
 import type { OperationBoard } from '../../../operations/board.ts'
 import type { Uses } from '../../../runtime/feature.ts'
@@ -28,6 +29,8 @@ export interface Parts
   /** By the name of a volume: for its directories, and for all of its repositories. */
   readonly locks: Locks
   readonly precedence: Precedence
+  /** The `order` of each volume's last backup here. It is in the agent's state, and so outlives the repositories. */
+  readonly lastOrders: JsonCache<Readonly<Record<string, number>>>
   readonly board: OperationBoard
   readonly audit: Audit
 }

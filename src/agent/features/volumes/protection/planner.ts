@@ -7,12 +7,12 @@ import { defaultStorage, directoryName, directoryOf } from '../../../../core/mod
 import { sha256 } from '../../../../system/sha256.ts'
 import { notYet } from '../../../api/respond.ts'
 import { failure, type Work } from '../work.ts'
-import { candidatesOf, signerOf } from './candidates.ts'
+import { candidatesOf, laterOffsite, signerOf } from './candidates.ts'
 import type { Item } from './journal.ts'
 import type { Parts } from './parts.ts'
 import type { Peer } from './peers.ts'
-import { hasBackupsOn, isInPlace, type Subject, subjectsOf } from './subjects.ts'
-import { lastGeneration, type Survey } from './survey.ts'
+import { hasBackupsOn, isInPlace, type Subject, subjectsOf, withdrawnData } from './subjects.ts'
+import { type Copy, lastGeneration, type Survey } from './survey.ts'
 import { chooseTarget } from './target.ts'
 
 export interface Plan {
@@ -61,9 +61,14 @@ export async function plan(
       `the pod ${bare.name} has no controller that would start it again`,
       'Delete it first, and create it again afterwards.',
     )
+  // Earlier data must get a generation above all that the operator passes over.
+  const passedOver: Copy[] = []
+  for (const { volume, isEarlier } of subjects)
+    if (volume && isEarlier)
+      passedOver.push(...(await laterOffsite(parts, volume, intent.credentials, work.signal)).copies)
   const { survey, backups } = await chooseBackups(
     parts,
-    found,
+    { ...found, copies: [...found.copies, ...passedOver] },
     subjects.filter(({ data }) => !data),
     intent,
     work,
@@ -187,6 +192,15 @@ async function chooseBackups(
       `found no backup of ${lacking}${at === undefined ? '' : ' from that time or earlier'}`,
       `\`muster volume list ${lacking}\` shows those on the reachable nodes. To start empty, delete the claim and create it again.`,
     )
+  for (const [index, { claim, volume }] of subjects.entries()) {
+    const old = withdrawnData(found, volume)
+    const isOld = old && directoryOf(chosen[index]!.directory).generation <= old.generation
+    if (isOld && fault !== '' && at === undefined && intent.fromNode === undefined)
+      throw failure(
+        `${claim} has had later data than the reachable nodes hold, and the off-site backups cannot be read: ${fault}`,
+        `Pass a key that may read them with --s3-credentials FILE. To go on with the earlier data, pass --from-node ${old.peer.id}.`,
+      )
+  }
   if (fault !== '') report(`cannot check for a later backup off-site (see --s3-credentials): ${fault}`)
   return {
     survey: { ...found, copies },

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import type { Fault } from '../work.ts'
 import type { Peers } from './peers.ts'
 import type { FoundDirectory, Survey } from './survey.ts'
 
@@ -46,6 +47,9 @@ export function provenanceOf(
   return isNamed ? 'proven' : 'unproven'
 }
 
+/** What a node reports of such a directory. It confirms no later data, which may be the very reason why it is set aside. */
+export const withdrawnFault: Fault = { detail: 'it was withdrawn before etcd was restored' }
+
 /** Whether the node that the volume names has given it up, and no third node has it either. */
 export function isHandedOver(found: FoundDirectory, { survey, volume }: Evidence): boolean {
   const others = survey.directories.filter(
@@ -53,6 +57,6 @@ export function isHandedOver(found: FoundDirectory, { survey, volume }: Evidence
   )
   return (
     others.some(({ path, peer }) => path === volume?.path && peer.name === volume.node) &&
-    others.every(({ stage }) => stage !== 'live')
+    others.every(({ stage, fault }) => stage !== 'live' && fault?.detail !== withdrawnFault.detail)
   )
 }

@@ -5,9 +5,10 @@ import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts
 import { notYet } from '../../../api/respond.ts'
 import { failure, type Work } from '../work.ts'
 import { laterOffsite } from './candidates.ts'
+import { backupsIn } from './catalog.ts'
 import type { Parts } from './parts.ts'
 import { type Evidence, isHandedOver, provenanceOf } from './provenance.ts'
-import { backupsOf, type FoundDirectory, lastGeneration, type Survey } from './survey.ts'
+import { backupsOf, type Copy, type FoundDirectory, lastGeneration, type Survey } from './survey.ts'
 
 /** A claim that gets data. */
 export interface Subject {
@@ -75,7 +76,10 @@ export async function subjectsOf(
       volume && found && !(await isOvertaken(parts, { ...volume, path: found.path }, intent, work))
         ? found
         : undefined
-    const earlier = volume && !current && intent.action === 'move' ? earlierData(survey, volume) : undefined
+    const earlier =
+      volume && !current && intent.action === 'move'
+        ? earlierData(survey, volume, intent.fromNode)
+        : undefined
     const subject = { claim, origin, volume, data: current ?? earlier, isEarlier: earlier !== undefined }
     if (subject.data && !isInPlace(subject) && subject.data.peer.id !== intent.fromNode)
       requireGenuine(subject.data, { peers, survey, volume })
@@ -119,11 +123,34 @@ function currentData(survey: Survey, { name, node, path }: LocalVolume): FoundDi
   return named?.generation === generation ? named : usable.find((one) => one.generation === generation)
 }
 
-/** What the last move has left behind, for a volume without backups. Any other has a backup of that. */
-function earlierData(
-  { directories, copies }: Survey,
-  { name, annotations }: LocalVolume,
+/** The directory that a volume names, if that was set aside because there is later data. */
+export function withdrawnData(
+  { directories }: Survey,
+  volume: LocalVolume | undefined,
 ): FoundDirectory | undefined {
+  return directories.find(
+    ({ path, peer, stage }) => stage === 'aside' && path === volume?.path && peer.name === volume.node,
+  )
+}
+
+/**
+ * What was withdrawn, if the operator names its node. Otherwise what the last move has left behind, for a volume without
+ * backups. Any other has a backup of that.
+ */
+function earlierData(
+  survey: Survey,
+  own: LocalVolume,
+  fromNode: string | undefined,
+): FoundDirectory | undefined {
+  const [{ directories, copies }, { name, annotations }] = [survey, own]
+  const withdrawn = withdrawnData(survey, own)
+  const hasLater = ({ catalog }: Copy): boolean =>
+    catalog.volume === name &&
+    catalog.owner === fromNode &&
+    backupsIn(catalog).some(
+      ({ directory }) => directoryOf(directory).generation > directoryOf(own.path).generation,
+    )
+  if (withdrawn && withdrawn.peer.id === fromNode && !copies.some(hasLater)) return withdrawn
   const [last] = directories
     .filter(({ volume, stage }) => volume === name && (stage === 'held' || stage === 'aside'))
     .toSorted((a, b) => b.generation - a.generation)

@@ -13,6 +13,7 @@ import { repositoryId, type Snapshot } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import { Hooks } from './hooks.ts'
 import type { Taken } from './messages.ts'
+import type { Orders } from './orders.ts'
 import type { Parts } from './parts.ts'
 import { Passes, type Purpose, writebackSeconds } from './passes.ts'
 import { isLostFile, type Repository } from './repository.ts'
@@ -23,14 +24,16 @@ const roomCheckMs = 1_000
 export class Taker {
   readonly #parts: Parts
   readonly #copies: Copies
+  readonly #orders: Orders
   readonly #hooks: Hooks
   readonly #caughtUp: Promise<unknown>
   /** The second at which a move began to read a volume. */
   readonly #draftedAt = new Map<string, number>()
 
-  constructor(parts: Parts, copies: Copies) {
+  constructor(parts: Parts, copies: Copies, orders: Orders) {
     this.#parts = parts
     this.#copies = copies
+    this.#orders = orders
     this.#hooks = new Hooks(parts)
     this.#caughtUp = Promise.allSettled([this.#hooks.catchUp()])
   }
@@ -71,6 +74,7 @@ export class Taker {
     const need = purpose === 'draft' || purpose === 'final' ? 'urgent' : 'routine'
     const repositories: Repository[] = []
     const jobs: SnapshotJob[] = []
+    const lastOrders: number[] = []
     work.report(`backing up ${volumes.map(({ claim }) => claim).join(', ')}`)
     await this.#caughtUp
     for (const { name } of volumes) await store.replaceOthers(name, this.current(name)?.id)
@@ -84,6 +88,7 @@ export class Taker {
       if (last?.kind !== 'transit' && last?.takenAt === Math.floor(time.wallMs() / 1_000))
         await time.sleep(1_000 - (time.wallMs() % 1_000))
       repositories.push(repository)
+      lastOrders.push(await this.#orders.last(volume, work.signal))
       const parent = (await this.#mayTrustTimes(volume, directory, purpose, last)) ? last?.id : undefined
       jobs.push({ repository: await this.open(repository), directory, parent })
     }
@@ -99,6 +104,8 @@ export class Taker {
       for (const [at, volume] of volumes.entries()) {
         const { id, bytes } = pass.snapshots[at]!
         const isBackup = purpose !== 'draft' && !pass.error && policyOf(volume.annotations).isOn
+        const order = Math.max(pass.takenAt, lastOrders[at]! + 1)
+        await this.#orders.keep(volume.name, order)
         const catalog = await this.#publish(
           repositories[at]!,
           {
@@ -106,7 +113,7 @@ export class Taker {
             // The holes of sparse files need no room in a restore.
             bytes: Math.min(bytes, (await tools.sizeOf(jobs[at]!.directory)) || bytes),
             takenAt: pass.takenAt,
-            order: Math.max(pass.takenAt, this.#lastOrder(volume.name) + 1),
+            order,
             clock: store.clock,
             directory: basename(volume.path),
             kind: isBackup ? (purpose === 'scheduled' ? purpose : 'requested') : 'transit',
@@ -186,15 +193,6 @@ export class Taker {
     if (purpose === 'final') this.#draftedAt.delete(name)
     if (purpose === 'draft' || since === undefined || since > time.wallMs() / 1_000) return false
     return tools.markChanged(directory, since - writebackSeconds)
-  }
-
-  /** Over all of this node's repositories of the volume. Those of other nodes are of other generations. */
-  #lastOrder(volume: string): number {
-    const { store, self } = this.#parts
-    const own = store.all.flatMap(({ catalog }) =>
-      catalog?.volume === volume && catalog.owner === self ? inOrder(catalog.snapshots) : [],
-    )
-    return Math.max(0, ...own.map(({ order }) => order))
   }
 
   async #create({ name: volume, claim, shape }: LocalVolume, { signal }: Work): Promise<Repository> {
