@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util'
 import { cases } from './cases.ts'
 import { seeded, seededWithShop, tours, toursWithShop } from './generate.ts'
+import { pairs as overlapPairs, pairText, seededOverlap } from './overlaps/pairs.ts'
 import { Player, report } from './player.ts'
 import { runMutants } from './run-mutants.ts'
 import type { Sequence } from './sequence.ts'
@@ -13,7 +14,8 @@ const usage = `Usage: npm run sequences -- [--workers N] WHAT
   --mutants [--only NAME]             takes fixes out, and expects failures
   --seed S | --tour N | --case NAME   one sequence, with all output and logs
 
-With --shop, seeds and pairs have the commands for volumes and applications, and a pod that writes to volumes.`
+With --shop, seeds and pairs have the commands for volumes and applications, and a pod that writes to volumes.
+With --overlaps, each seed starts one command in a phase of another. Any ${overlapPairs.length} consecutive seeds have every such pair.`
 
 /** A player grows by some megabytes with each sequence. A new one needs seconds to warm up. */
 const sequencesPerPlayer = 200
@@ -28,7 +30,7 @@ function readFlags() {
   const many = { seeds: text, 'seed-start': text, pairs: flag, cases: flag, mutants: flag, only: text }
   try {
     return parseArgs({
-      options: { ...many, seed: text, tour: text, case: text, workers: text, shop: flag },
+      options: { ...many, seed: text, tour: text, case: text, workers: text, shop: flag, overlaps: flag },
     }).values
   } catch {
     return refuse()
@@ -40,7 +42,8 @@ function positive(text = '1'): number {
 }
 
 function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
-  const [draw, pairs] = flags.shop === true ? [seededWithShop, toursWithShop] : [seeded, tours]
+  const [inTurn, pairs] = flags.shop === true ? [seededWithShop, toursWithShop] : [seeded, tours]
+  const draw = flags.overlaps === true ? seededOverlap : inTurn
   const start = positive(flags['seed-start'])
   if (flags.seeds !== undefined)
     return Array.from({ length: positive(flags.seeds) }, (_, at) => draw(start + at))
@@ -55,13 +58,18 @@ function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
 async function run(sequences: readonly Sequence[], workers: number): Promise<number> {
   const queue = [...sequences]
   const sum = { sequences: 0, commands: 0, interrupted: 0, failures: 0, cpuSeconds: 0 }
+  const [reached, succeeded] = [new Set<string>(), new Set<string>()]
   const playSome = async (): Promise<void> => {
     await using player = new Player()
     for (let count = 0; count < sequencesPerPlayer && queue.length > 0; count++) {
-      const result = await player.play(queue.shift()!)
+      const sequence = queue.shift()!
+      const result = await player.play(sequence)
       const { story, violation, cpuSeconds } = result
       if (sequences.length === 1) console.log(`${story.join('\n')}\n`)
       if (violation !== undefined) console.log(report(result))
+      const pair = sequence.overlap && pairText(sequence.overlap)
+      if (pair && story.includes(`# ${pair}`)) reached.add(pair)
+      if (pair && story.includes('# the second command succeeds')) succeeded.add(pair)
       sum.commands += story.filter((line) => /^m\d+\$/.test(line)).length
       sum.interrupted += story.filter((line) => line === 'the laptop closes').length
       sum.failures += Number(violation !== undefined)
@@ -76,6 +84,10 @@ async function run(sequences: readonly Sequence[], workers: number): Promise<num
     while (queue.length > 0) await playSome()
   }
   await Promise.all(Array.from({ length: workers }, work))
+  if (sequences.every(({ overlap }) => overlap))
+    console.log(
+      `${reached.size} of ${overlapPairs.length} pairs of a command and a phase were reached. In ${succeeded.size}, the second command succeeded.`,
+    )
   return sum.failures
 }
 

@@ -6,6 +6,7 @@ import { operations } from './operations/all.ts'
 import { checkApps } from './operations/apps.ts'
 import { bootstrap } from './operations/arrange.ts'
 import { keepingData } from './operations/volumes.ts'
+import { playOverlap } from './overlaps/overlap.ts'
 import { Owner } from './owner.ts'
 import { fullPaths } from './sandbox/files.ts'
 import { inVirtualTime, sleep } from './sandbox/time.ts'
@@ -17,6 +18,7 @@ async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
   const { site } = owner
   if (sequence.hasShop) site.shop = new Shop(site)
   await bootstrap(owner, sequence)
+  if (sequence.overlap) return void (await playOverlap(owner, sequence.overlap))
   // What it throws is an uncaught exception, which ends the sequence.
   void site.shop?.run(owner.nodes.find(({ isServer }) => isServer)!)
   if (site.shop) await sleep(45_000)

@@ -23,6 +23,13 @@ export interface Step extends Mishaps {
   readonly choices?: Readonly<Record<string, string | number | boolean>>
 }
 
+/** The second command starts in a phase of the first. */
+export interface Overlap extends Pick<Step, 'choices'> {
+  readonly first: string
+  readonly phase: string
+  readonly second: string
+}
+
 /** A run depends on this alone. */
 export interface Sequence {
   /** The flags of `npm run sequences` that repeat it. */
@@ -36,6 +43,8 @@ export interface Sequence {
   /** The site runs a pod with volumes. */
   readonly hasShop?: boolean
   readonly steps: readonly Step[]
+  /** Instead of steps. */
+  readonly overlap?: Overlap
 }
 
 export interface Result {

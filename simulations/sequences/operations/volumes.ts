@@ -280,6 +280,8 @@ export const volumeFaults = {
     // The survivor has never heard of this node, so only the operator can vouch for its backups.
     const to = await nodeThat(owner, ({ index }) => index > 2)
     await owner.must(moving(owner, to), to)
+    await shopRuns(owner)
+    await sleep(1_000)
     await acceptLoss(owner)
     const lost = owner.nodes.filter((node) => node !== to)
     switchOff(owner, ...owner.nodes)

@@ -114,11 +114,26 @@ export async function componentsOf(
     network,
     chunks: network,
     appExchange: network.apps,
-    appPorts: async () => ({
-      ...createAppPorts({ root, k3sPath: '', config }, {}),
-      ...appPortsOf(() => machine.appCluster, machine.pinnedImages, machine.path(appPaths.stick)),
-    }),
-    volumeExchange: network.volumes,
+    async appPorts() {
+      const ports = appPortsOf(() => machine.appCluster, machine.pinnedImages, machine.path(appPaths.stick))
+      const write: typeof ports.ledger.write = async (record, ...rest) => {
+        const written = await ports.ledger.write(record, ...rest)
+        await shop?.during?.(record.step)
+        return written
+      }
+      return {
+        ...createAppPorts({ root, k3sPath: '', config }, {}),
+        ...ports,
+        ledger: { ...ports.ledger, write },
+      }
+    },
+    volumeExchange: {
+      serve: (respond) => network.volumes.serve(respond),
+      async request(to, bytes, signal) {
+        if (shop?.during && Buffer.from(bytes).includes('"kind":"offer"')) await shop.during('copying')
+        return network.volumes.request(to, bytes, signal)
+      },
+    },
     openVolumes:
       shop &&
       (async () => ({

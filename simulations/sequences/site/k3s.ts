@@ -46,6 +46,7 @@ export function distributionOf(machine: Machine, backups: () => Backups): Distri
               running: undefined,
             })
         }
+        await site.shop?.during?.('restoring')
         await sleep(restoreMs)
         await putAside(step.before)
       }

@@ -18,6 +18,7 @@ export async function runCommand(
   on: Machine | undefined,
   line: string,
   cut?: Cut,
+  limitMs?: number,
 ): Promise<Output> {
   const process = Process.current.fork()
   const printed = { stdout: '', stderr: '' }
@@ -45,6 +46,7 @@ export async function runCommand(
         return undefined
       return () => process.kill()
     })
+    if (limitMs !== undefined) process.after(limitMs, () => process.kill())
     process.onKill.add(() => resolve('interrupted'))
     void process.run(() => runCommandLine(words, terminal, new AbortController().signal)).then(resolve)
   })

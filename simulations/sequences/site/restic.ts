@@ -31,8 +31,9 @@ function open({ path, password }: OpenRepository, snapshot: string): { name: str
 /** A slow restic for volumes of one file, with the real one's layout. */
 export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
   const nothing = async (): Promise<void> => undefined
-  const step = (): Promise<void> => {
+  const step = async (): Promise<void> => {
     shop.onStep()
+    await shop.during?.(shop.isFrozen ? 'frozen' : 'reading')
     return sleep(shop.stepMs)
   }
   return {

@@ -32,6 +32,10 @@ export class Shop {
   stepMs = 500
   /** Called before and after each step of a backup or a move. */
   onStep: () => void = () => undefined
+  /** Awaited within the steps of long operations, so a test can make one slow. */
+  during: ((step?: string) => Promise<void>) | undefined
+  /** The last writes that were given up for a backup. */
+  readonly replaced: number[] = []
   readonly #site: Site
   #serial = 0
 
@@ -77,6 +81,7 @@ export class Shop {
     if (method !== 'GET') {
       const status = this.#write(method, path, body)
       if (!JSON.stringify([path, body]).includes('muster-volumes')) this.onStep()
+      if (path.startsWith(volumesPath)) await this.during?.()
       await sleep(5)
       return { status, body }
     }
@@ -171,7 +176,10 @@ export class Shop {
       `the pod starts with ${found}, not ${from} to ${to}`,
     )
     this.#site.log(on, `the pod starts with ${found}`)
-    if (found !== this.last) this.rewoundTo = found
+    if (found !== this.last) {
+      this.rewoundTo = found
+      this.replaced.push(this.last)
+    }
     this.last = found
     this.running = { on, volumes }
     this.isFrozen = false
