@@ -565,6 +565,8 @@ export interface LeaveRequest {
   readonly drainMs?: number
   /** With `drainMs`: stay, and refuse the request, if a volume cannot be moved away. */
   readonly unlessStranded?: boolean
+  /** With `unlessStranded`: the claims that may stay behind all the same. */
+  readonly acceptLoss?: readonly string[]
 }
 
 /** A request to drain before a reboot. Repeat it until the reboot: the node is uncordoned two minutes after the last one. */
@@ -606,6 +608,8 @@ export interface SignedRequestResource extends Resource<'OrderAnswer'> {
   readonly message: string
   /** Of a node that leaves: a warning for each volume that has not moved. Left out unless it has checked. */
   readonly stranded?: readonly string[]
+  /** Of a node that leaves: it is moving or saving its volumes. */
+  readonly isMoving?: boolean
 }
 
 /** A backup of etcd, the credentials of k3s, the plan and the site's configuration. */

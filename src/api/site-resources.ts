@@ -322,6 +322,8 @@ export interface VolumeList extends Resource<'VolumeList'> {
   readonly source: 'cluster' | 'cache' | 'none'
   /** Whether this node backs up and moves volumes. */
   readonly hasBackups?: boolean
+  /** Set if the site has no other node and no off-site target. */
+  readonly isAlone?: boolean
   readonly items: readonly VolumeItem[]
 }
 

@@ -50,8 +50,8 @@ export interface VolumeHolding {
   readonly claim: string
   readonly kind: 'volume' | 'set-aside' | 'backups'
   readonly path: string
-  /** `saved`: another node has the same data, or what became of it. `movable`: the node moves it when it leaves. */
-  readonly state: 'saved' | 'movable' | 'unsaved'
+  /** `saved`: another node has the same data, or what became of it. `movable`: the node moves it when it leaves. `ephemeral`: it ends with its pod. */
+  readonly state: 'saved' | 'movable' | 'ephemeral' | 'unsaved'
 }
 
 /** What a reset of this node would erase. */

@@ -51,6 +51,7 @@ import type {
   ChangeResult,
   ClientOptions,
   ConfigPreview,
+  DiscardOptions,
   DrainOptions,
   HealOptions,
   HealResult,
@@ -535,13 +536,10 @@ export class MusterClient {
     return saveVolume(this.#session(options), claim, path, options)
   }
 
-  /** Deletes the data of a claim that is set aside. Needs `confirm`. */
-  async discardVolume(
-    claim: string,
-    options: RequestOptions & { readonly node?: string | undefined } = {},
-  ): Promise<readonly VolumeItem[]> {
+  /** Deletes the data of a claim that is set aside. Needs `confirm`, and `acceptLoss` if no reachable node has what replaced it. */
+  async discardVolume(claim: string, options: DiscardOptions = {}): Promise<readonly VolumeItem[]> {
     const { discardVolume } = await import('./volume-data.ts')
-    return discardVolume(this.#session(options), claim, options.node)
+    return discardVolume(this.#session(options), claim, options.node, options.acceptLoss)
   }
 
   // Network boot

@@ -1,3 +1,4 @@
+import { MusterError } from '../errors/index.ts'
 import type { Session } from './session.ts'
 import type { DrainOptions, LeaveOptions } from './types.ts'
 import { warnOfLeaving } from './volumes.ts'
@@ -9,16 +10,23 @@ const pollIntervalMs = 1_000
 const defaultDrainTimeoutMs = 300_000
 
 export async function leave(session: Session, options: LeaveOptions): Promise<void> {
-  const { wait = true, drainTimeoutMs: drainMs = defaultDrainTimeoutMs } = options
+  const {
+    wait = true,
+    timeoutMs = Infinity,
+    acceptLoss = [],
+    drainTimeoutMs: drainMs = defaultDrainTimeoutMs,
+  } = options
   const request = {
     cancel: false,
     ...(options.drain === false ? {} : { drainMs }),
-    ...(options.unlessStranded && { unlessStranded: true }),
+    ...(options.unlessStranded && { unlessStranded: true, acceptLoss }),
   }
   const warnOfRest = await warnOfLeaving(session, options.drain !== false)
   let lastMessage = ''
+  let movingMs = 0
   for (;;) {
-    const { reason, message, stranded } = await session.call('POST /v1/leave', request)
+    const askedAt = performance.now()
+    const { reason, message, stranded, isMoving } = await session.call('POST /v1/leave', request)
     const isDraining = reason === 'Draining'
     if (!isDraining || message !== lastMessage)
       session.emit({ type: isDraining ? 'draining' : 'leaving', message })
@@ -26,7 +34,15 @@ export async function leave(session: Session, options: LeaveOptions): Promise<vo
     if (!wait || !isDraining) warnOfRest(isDraining ? 'pending' : stranded)
     if (!wait) return
     if (!isDraining) break
+    if (isMoving && movingMs >= timeoutMs) {
+      warnOfRest('pending')
+      throw new MusterError('ERR_TIMEOUT', {
+        seconds: Math.round(timeoutMs / 1_000),
+        detail: `the volumes have not moved yet (${message.replace(/\.$/, '')})`,
+      })
+    }
     await session.sleep(pollIntervalMs)
+    if (isMoving) movingMs += performance.now() - askedAt
   }
   await waitFor(session, 'Departed', options)
 }

@@ -267,16 +267,26 @@ export interface HealResult {
   readonly nodes: readonly string[]
 }
 
+/** Options of `discardVolume`. */
+export interface DiscardOptions extends RequestOptions {
+  /** Only on this node. */
+  readonly node?: string | undefined
+  /** The claims whose data may be deleted although nothing has taken its place. */
+  readonly acceptLoss?: readonly string[] | undefined
+}
+
 /** Options of `drain`. */
 export interface DrainOptions extends RequestOptions {
   /** Stop waiting for pods after this long. Default: five minutes. */
   readonly drainTimeoutMs?: number | undefined
 }
 
-/** Options of `leave`. `timeoutMs` starts after the drain. */
+/** Options of `leave`. `timeoutMs` limits the wait for the moves of volumes, and starts again after the drain. */
 export interface LeaveOptions extends WaitOptions, DrainOptions {
   /** Stay, and reject with ERR_ORDER_REFUSED, if the drain cannot move a volume away. The agent must run 0.5.0 or later. */
   readonly unlessStranded?: boolean | undefined
+  /** With `unlessStranded`: the claims that may stay behind all the same. */
+  readonly acceptLoss?: readonly string[] | undefined
   /** Default: true. */
   readonly drain?: boolean | undefined
   /** Default: true. If false, returns after the first response, and the agent continues in the background. */

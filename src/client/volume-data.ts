@@ -28,6 +28,7 @@ import { reviewText } from './recovery/review.ts'
 import { namedNode } from './review.ts'
 import type { Session } from './session.ts'
 import type { VolumeOptions, VolumeResult } from './types.ts'
+import { requireAccepted } from './volume-loss.ts'
 
 // Saves, restores and moves the data of volumes. Passwords are opened on this computer, and sealed to one node.
 
@@ -195,6 +196,7 @@ export async function discardVolume(
   session: Session,
   word: string,
   node: string | undefined,
+  accepted: readonly string[] = [],
 ): Promise<readonly VolumeItem[]> {
   const [claim] = await claimsOf(session, [word])
   const { items } = await session.call('GET /v1/volumes').catch(explain)
@@ -202,6 +204,14 @@ export async function discardVolume(
     (one) => one.state === 'set-aside' && one.claim === claim && one.node === (node ?? one.node),
   )
   if (aside.length === 0) return []
+  // Only a directory that its node has reported has `isFilling`.
+  const present = items.filter(({ state, isFilling }) => state === 'available' && isFilling !== undefined)
+  requireAccepted(
+    accepted,
+    aside
+      .filter((one) => !present.some(({ name }) => name === one.name))
+      .map((one) => ({ ...one, kind: 'set-aside' })),
+  )
   const lines = aside.map((one) => ['Delete', `${one.path} on ${one.node}, permanently`] as const)
   const isSaved = items.some(
     (one) => one.claim === claim && one.state === 'available' && one.protection === 'protected',

@@ -124,6 +124,8 @@ export interface Components {
   readonly volumeExchange: SiteExchange
   /** Undefined: restic is not installed. */
   readonly openVolumes: (() => Promise<VolumePorts>) | undefined
+  /** On muster's OS: notes where pods keep data. If that outdates a pending reset, it cancels it, and returns why. */
+  readonly guardReset?: (() => Promise<string | undefined>) | undefined
   readonly dateRepair: DateRepair
   readonly crypto: Crypto
   readonly store: Store
@@ -360,6 +362,9 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       site: network.site,
       recoveryKeys: network.recoveryKeys,
       volumeExchange: network.volumes,
+      guardReset: existsSync(join(root, machineMarks.boot))
+        ? async () => (await import('../os/install/reset.ts')).guardReset(root)
+        : undefined,
       openVolumes: process.env['PATH']
         ?.split(':')
         .some((directory) => isExecutable(join(directory, 'restic')))

@@ -7,8 +7,9 @@ import { layoutUnder } from '../adapters/k3s/layout.ts'
 import { VolumeObjects } from '../adapters/k3s/volume-objects.ts'
 import { execIn, volumeUsers } from '../adapters/volumes/pods.ts'
 import { Restic } from '../adapters/volumes/restic.ts'
+import { Tar } from '../adapters/volumes/tar.ts'
 import type { AgentConfig } from '../config/index.ts'
-import type { OffsiteTarget, S3Credentials, VolumeTools } from '../core/model/volumes.ts'
+import type { OffsiteTarget, S3Credentials, VolumeArchives, VolumeTools } from '../core/model/volumes.ts'
 import type { Environment } from '../system/proxy.ts'
 
 // Composition root of the backups and moves of volumes. Only a site that has volumes loads it.
@@ -20,6 +21,8 @@ export type { PersistentVolume } from '../adapters/k3s/volumes.ts'
 
 export interface VolumePorts {
   readonly tools: VolumeTools
+  /** Without it, every move goes through a repository. */
+  readonly archives?: VolumeArchives
   readonly objects: VolumeObjects
   /** The off-site targets; the bucket with another key, if one is given. */
   readonly targets: (credentials?: S3Credentials) => readonly OffsiteTarget[]
@@ -46,6 +49,7 @@ export function createVolumePorts(init: {
       exec: (container: string, command: string) =>
         execIn(join(root, '/run/k3s/containerd/containerd.sock'), container, command),
     }),
+    archives: new Tar(hasSystemd),
     objects: new VolumeObjects(new KubeApi(layoutUnder(root), '127.0.0.1')),
     targets: (credentials) => [
       ...(backup?.directory === undefined ? [] : [directoryTarget(join(root, backup.directory))]),

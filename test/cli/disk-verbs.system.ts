@@ -110,18 +110,29 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     expect(statSync(disk).mode & 0o777).toBe(0o600)
     expect(ran.stderr).toContain('muster install: [8/8] writing the partition table')
     expect(ran.stderr).toMatch(/done: version 1 on \S+, fingerprint [0-9a-f]{16}/)
-    const region = await withDisk(createInstaller(), disk, 'read', async (one) =>
-      regionOf((await readTable(one))!, partitionNames.persistent, one),
-    )
-    const folders = ['var', 'lib', 'rancher', 'k3s', 'storage', `pvc-${'a'.repeat(36)}_shop_db`]
-    spawnSync('debugfs', ['-w', '-f', '-', `${disk}?offset=${region?.offset}`], {
-      input: folders.map((name) => `mkdir ${name}\ncd ${name}\n`).join(''),
-    })
+    const edit = async (partition: string, ...lines: readonly string[]): Promise<void> => {
+      const region = await withDisk(createInstaller(), disk, 'read', async (one) =>
+        regionOf((await readTable(one))!, partition, one),
+      )
+      spawnSync('debugfs', ['-w', '-f', '-', `${disk}?offset=${region?.offset}`], {
+        input: `${lines.join('\n')}\n`,
+      })
+    }
+    for (const path of [`var/lib/rancher/k3s/storage/pvc-${'a'.repeat(36)}_shop_db`, 'binds/srv/rows'])
+      await edit(partitionNames.persistent, ...path.split('/').map((name) => `mkdir ${name}\ncd ${name}`))
+    const hostPaths = write(join(directory, 'host-paths'), '["/srv", "/srv/rows", "/gone"]')
+    await edit(partitionNames.config, 'mkdir state', 'cd state', `write ${hostPaths} host-paths.json`)
     expect(await install(disk, '--force')).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('--accept-loss shop/db'),
+      stderr: expect.stringContaining('--accept-loss /srv,shop/db`'),
     })
-    expect(await install(disk, '--force', '--accept-loss', 'shop/db')).toMatchObject({ code: 0 })
+    // Without its superblock, it is as unreadable as an encrypted one.
+    await edit(partitionNames.persistent, 'zap_block 0')
+    expect(await install(disk, '--force', '--accept-loss', '/srv,shop/db')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`--accept-loss ${disk}`),
+    })
+    expect(await install(disk, '--force', '--accept-loss', disk)).toMatchObject({ code: 0 })
   }, 120_000)
 
   it('upgrade, show and roll back', async () => {

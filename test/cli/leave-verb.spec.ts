@@ -82,3 +82,13 @@ it('names the volumes of this node before it leaves, and still succeeds', async 
     stderr: expect.stringMatching(/^warning: this strands .*: shop\/db on h4\nthe voters/),
   })
 })
+
+it('waits no longer than --timeout for the volumes', async () => {
+  const moving = { ...accepted, reason: 'Draining', message: 'Moving its volumes.', isMoving: true }
+  let asked = 0
+  agent.answer({ '/v1/leave': () => (++asked < 3 ? moving : accepted), '/v1/status': departed('true') })
+  expect(await agent.run('leave', '--timeout', '1ms')).toMatchObject({
+    code: 3,
+    stderr: expect.stringContaining(goesOn),
+  })
+})

@@ -1,12 +1,14 @@
 // Proves when `muster reset` requests the reset of a machine in a cluster: after a certified goodbye, or by force. If
 // there is no reset, it takes the goodbye back.
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { newNetwork } from '../../src/client/operator.ts'
 import { newSecret, tokenOf, tokenPrimitives } from '../../src/components/keys.ts'
 import { rotated } from '../../src/core/token/key-schedule.ts'
 import { formatToken } from '../../src/core/token/text.ts'
+import { guardReset, performReset } from '../../src/os/install/reset.ts'
+import { createInstaller } from '../../src/os/wiring/installer.ts'
 import { configPaths } from '../../src/os/model/layout.ts'
 import { DirectoryMachine } from '../os/boot/directory-machine.ts'
 import { statusFixture } from '../support/status-fixture.ts'
@@ -41,7 +43,7 @@ describe('a worker', () => {
   it('is made another machine after it has left', async () => {
     agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
     expect(await agent.run(...words('--level', 'factory'))).toMatchObject({ code: 0 })
-    expect(ordered()).toEqual({ format: 1, level: 'factory', left: true })
+    expect(ordered()).toEqual({ format: 1, level: 'factory', left: true, volumes: [] })
   })
 
   it('keeps the current token, which only its state had', async () => {
@@ -74,7 +76,7 @@ describe('a worker', () => {
   it('leaves the cluster also before its disk is erased', async () => {
     agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
     expect(await agent.run(...words('--level', 'erase'))).toMatchObject({ code: 0 })
-    expect(ordered()).toEqual({ format: 1, level: 'erase', left: true })
+    expect(ordered()).toEqual({ format: 1, level: 'erase', left: true, volumes: [] })
   })
 
   it('is not reset when its goodbye is not certified in time, unless by force', async () => {
@@ -86,7 +88,7 @@ describe('a worker', () => {
       code: 0,
       stderr: expect.stringContaining('this node did not leave the cluster'),
     })
-    expect(ordered()).toEqual({ format: 1, level: 'factory', left: false })
+    expect(ordered()).toEqual({ format: 1, level: 'factory', left: false, volumes: [] })
   })
 
   it('is not reset where no agent can be asked, unless by force or nobody knows it', async () => {
@@ -223,6 +225,70 @@ describe('the data of volumes', () => {
   const catalog = JSON.stringify({
     text: JSON.stringify({ claim: 'shop/db', snapshots: [{ kind: 'scheduled' }] }),
   })
+
+  it('keeps the node in the cluster for each claim that is not given up, unless that ends with its pod', async () => {
+    const items = [
+      ['shop/db', 'movable'],
+      ['shop/log', 'movable'],
+      ['shop/tmp', 'ephemeral'],
+    ].map(([claim, state]) => ({ claim, state, path, kind: 'volume' }))
+    agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true'), '/v1/volumes/holdings': { items } })
+    const { stderr } = await agent.run(...words('--level', 'data', '--accept-loss', 'shop/log'))
+    expect(JSON.parse(agent.requests.find(({ url }) => url === '/v1/leave')!.body)).toMatchObject({
+      unlessStranded: true,
+      acceptLoss: ['shop/log'],
+    })
+    expect(stderr).toContain(': the volume shop/db.')
+  })
+
+  it.each([
+    ['data', async () => (await performReset(createInstaller(), machine.root, '/dev/x')).notes[0]],
+    ['erase', () => guardReset(machine.root)],
+  ])('cancels the level %s if it is newer than the command', async (level, check) => {
+    machine.file(`${path}/rows`, '')
+    agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
+    await agent.run(...words('--level', level, '--accept-loss', 'shop/db'))
+    expect(await guardReset(machine.root)).toBeUndefined()
+    // The initrd would look for a data disk.
+    expect(JSON.stringify(ordered())).not.toMatch(/[0-9a-f-]{36}/)
+    machine.file(`${path}2/rows`, '')
+    expect([await check(), ordered()]).toEqual([expect.stringContaining('new data of shop/db2:'), undefined])
+  })
+
+  it.each([
+    ['data', '/persist/db,/var/lib/rook'],
+    ['factory', '/persist/db,/srv/bound,/var/lib/rook'],
+  ])(
+    'includes the hostPaths that the level %s erases, also after their pod has ended',
+    async (level, names) => {
+      const filled = [
+        '/persist/db',
+        '/srv/bound',
+        '/var/lib/rook',
+        '/srv/memory',
+        '/var/lib/kubelet/pods',
+        '/var/log/pods',
+        '/',
+        '/persist/ro',
+      ]
+      for (const one of [...filled, '/persist/binds/srv/bound']) machine.file(`${one}/rows`, '')
+      machine.file('/var/openebs/lost+found/1', '')
+      const mounts = [...filled, '/var/openebs'].map((source) => ({
+        type: 'bind',
+        source,
+        options: ['rbind', source.endsWith('/ro') ? 'ro' : 'rw'],
+      }))
+      machine.file(
+        '/run/k3s/containerd/io.containerd.runtime.v2.task/k8s.io/1/config.json',
+        JSON.stringify({ mounts }),
+      )
+      await guardReset(machine.root)
+      rmSync(join(machine.root, 'run/k3s'), { recursive: true })
+      agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
+      expect((await agent.run(...words('--level', level))).stderr).toContain(`--accept-loss ${names}\``)
+      expect(await agent.run(...words('--level', level, '--accept-loss', names))).toMatchObject({ code: 0 })
+    },
+  )
 
   it.each([
     ['the volume', `${path}/rows`],

@@ -6,6 +6,7 @@ import type { OpenRepository, SnapshotJob, VolumeTools } from '../../core/model/
 import type { RunProgram } from '../../core/ports.ts'
 import { embeddedText } from '../../system/embedded-text.ts'
 import { namesIn, unlessMissing } from '../../system/files.ts'
+import { inOwnUnit } from './own-unit.ts'
 import { writeFastKey } from './restic-key.ts'
 
 const script = embeddedText(new URL('snapshot.sh', import.meta.url))
@@ -32,7 +33,7 @@ export interface ResticInit {
   readonly run: RunProgram
   /** A directory in memory, for passwords. */
   readonly scratch: string
-  /** restic then gets a unit of its own: the agent's may not create setgid directories, and outranks all pods. */
+  /** restic then gets a unit of its own. */
   readonly hasSystemd: boolean
 }
 
@@ -249,19 +250,9 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     const { run, hasSystemd } = this.#init
     const options = { timeoutMs, outputBytesMax, signal }
     if (!hasSystemd) return run(command, options)
-    const unit = `muster-volume-${randomUUID()}.service`
-    const settings = ['UMask=0077', 'OOMScoreAdjust=1000', ...properties]
-    const start = [
-      'systemd-run',
-      `--unit=${unit}`,
-      '--quiet',
-      '--wait',
-      '--pipe',
-      '--collect',
-      `--setenv=PATH=${process.env['PATH']}`,
-    ]
+    const { unit, command: wrapped } = inOwnUnit(command, properties)
     try {
-      return await run([...start, ...settings.map((one) => `--property=${one}`), '--', ...command], options)
+      return await run(wrapped, options)
     } catch (error) {
       await run(['systemctl', 'stop', unit])
       throw error

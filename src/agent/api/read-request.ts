@@ -64,6 +64,7 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
         cancel: z.boolean(),
         drainMs: drainMs.exactOptional(),
         unlessStranded: z.boolean().exactOptional(),
+        acceptLoss: z.array(z.string()).exactOptional(),
       }),
       '{"cancel": false, "drainMs": 300000}',
     ),

@@ -1,5 +1,6 @@
 import type { StatusResource } from '../../api/resources.ts'
 import { apiVersion } from '../../api/resources.ts'
+import { lossText, requireAccepted, unaccepted } from '../../client/volume-loss.ts'
 import type { DiskChoice, RankedDisk } from '../../os/model/disk-choice.ts'
 import { systemPaths } from '../../os/model/layout.ts'
 import type { ResetLevel } from '../../os/model/reset-level.ts'
@@ -26,7 +27,7 @@ import { Departure, isDeparting } from './leaving.ts'
 import { passphraseFlag } from '../operator-key.ts'
 import { siteFlags } from '../rollout/flags.ts'
 import { leaveTimeToCancel, noPauseFlag } from '../time-to-cancel.ts'
-import { acceptLossFlag, isAccepted, lossesOf, lossText, requireAccepted } from './volume-loss.ts'
+import { acceptedOf, acceptLossFlag, lossesOf } from './volume-loss.ts'
 
 const keyFlag: Readonly<Record<'key', Flag>> = {
   key: {
@@ -65,7 +66,8 @@ table is written last, so an interrupted installation simply starts over. If mus
 machine boots that disk instead. If \`--device\` is a regular file, it becomes a disk image.
 
 Before it erases a disk that holds data, it verifies the whole image and lists what is lost. If it finds volumes or
-their backups there, each claim must be named with --accept-loss.`,
+their backups there, each claim must be named with --accept-loss, and so must a disk of muster that is encrypted or
+damaged. With --unattended, it shows them and waits for \`muster install confirm\`.`,
     flags: {
       unattended: {
         type: 'boolean',
@@ -221,7 +223,8 @@ in the cluster. --force resets it anyway: \`data\` and \`factory\` then keep a b
 partition, while \`reinstall\` and \`erase\` keep nothing.
 
 A node moves its volumes away as it leaves. If it still has a volume, set-aside data or a last backup that no other node
-is known to have, the reset is refused, even with --force, unless --accept-loss names the claim.`,
+is known to have, the reset is refused, even with --force, unless --accept-loss names the claim. The same goes for
+a hostPath in which a pod has kept data. A volume that appears before the reboot cancels the reset.`,
     flags: {
       level: {
         type: 'string',
@@ -265,6 +268,8 @@ async function install(invocation: Invocation): Promise<ExitCode> {
   const { liveIdentity } = await import('../../os/boot/host-keys.ts')
   const screen = flags.isSet('unattended') ? new InstallProgressFile(root) : undefined
   const logProgress = progressLogger(say)
+  const { volumesOnDisk } = await import('../../os/install/volumes-on-disk.ts')
+  const accepted = acceptedOf(invocation)
   const report = await runInstall({
     root,
     configFiles: flags.texts('config'),
@@ -286,10 +291,9 @@ async function install(invocation: Invocation): Promise<ExitCode> {
     onDiagnostics: (diagnostics) => {
       for (const each of diagnostics) terminal.stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
     },
-    beforeErasing: async (device) => {
-      const { volumesOnDisk } = await import('../../os/install/volumes-on-disk.ts')
-      // Install media has no command line. Its configuration, or its owner, has asked for the whole disk.
-      if (!flags.isSet('unattended')) requireAccepted(invocation, await volumesOnDisk(device))
+    unsavedOn: async (device) => lossText(unaccepted(accepted, await volumesOnDisk(device))),
+    beforeErasing: async (device, isConfirmed) => {
+      if (!isConfirmed) requireAccepted(accepted, await volumesOnDisk(device))
       await leaveTimeToCancel(invocation)
     },
     askToErase: screen && ((reason, disks) => screen.ask(reason, disks, invocation.signal)),
@@ -446,15 +450,16 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   terminal.stderr.write(`${lines.join('\n')}\n`)
   const losses = await lossesOf(invocation, level)
   for (const one of losses)
-    terminal.stderr.write(`warning: only this node is known to have ${lossText(one)}, in ${one.path}\n`)
+    terminal.stderr.write(`warning: only this node is known to have ${lossText([one])}, in ${one.path}\n`)
   const { keepToken, tokenChangeOf } = await import('../../os/boot/keep-token.ts')
   if (level === 'reinstall' && (await tokenChangeOf(root)) !== undefined)
     terminal.stderr.write(
       'warning: the token has changed: the install media needs the one that `muster token show` prints\n',
     )
   if (flags.isSet('dry-run')) return 0
+  const accepted = acceptedOf(invocation)
   requireAccepted(
-    invocation,
+    accepted,
     losses.filter(({ state }) => state === 'unsaved' || drainMsOf(invocation) === undefined),
   )
   if (level !== 'soft') await leaveTimeToCancel(invocation)
@@ -462,18 +467,19 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
   const mustLeave =
     ['factory', 'reinstall', 'erase'].includes(level) ||
     (level === 'data' && (await isMember(root))) ||
-    losses.some((one) => !isAccepted(invocation, one))
+    unaccepted(accepted, losses).length > 0
   const departure = new Departure(invocation)
   let isScheduled = false
   try {
     // A node that has left may need a new admission, so it stays if the reset would be refused afterwards.
-    const volumes = losses.filter(({ kind }) => kind === 'volume')
-    const unlessStranded = volumes.length > 0 && !volumes.some((one) => isAccepted(invocation, one))
+    const unlessStranded = unaccepted(accepted, losses).length > 0
     const left = mustLeave && (await leaveIfPossible(departure, invocation, { level, force, unlessStranded }))
+    const { markVolumes } = await import('../../os/install/volumes-on-disk.ts')
+    const volumes = level === 'soft' ? undefined : await markVolumes(root)
     const remaining = await lossesOf(invocation, level)
     // The command was interrupted while the machine left: do nothing more.
     if (signal.aborted) return 1
-    requireAccepted(invocation, remaining)
+    requireAccepted(accepted, remaining)
     const { hasIdentity } = await import('../../os/install/reset.ts')
     if (mustLeave && !left && !force && !(await isMember(root)) && (await hasIdentity(root)))
       throw new MusterError('ERR_RESET_NOT_LEFT', { level })
@@ -481,7 +487,7 @@ async function reset(invocation: Invocation): Promise<ExitCode> {
       terminal.stderr.write(
         "wrote the current token into this machine's configuration, so that it can join again\n",
       )
-    await runReset({ root, level, left, force, validate, dataDisks })
+    await runReset({ root, level, left, force, validate, dataDisks, volumes })
     isScheduled = true
   } finally {
     // Without a reset, the machine stays in the cluster.
@@ -504,7 +510,7 @@ async function leaveIfPossible(
     const mayGoOn = isAway || force
     if (mayGoOn || unlessStranded)
       invocation.terminal.stderr.write(`this node did not leave the cluster: ${(error as Error).message}\n`)
-    if (unlessStranded) requireAccepted(invocation, await lossesOf(invocation, level))
+    if (unlessStranded) requireAccepted(acceptedOf(invocation), await lossesOf(invocation, level))
     if (!mayGoOn) throw error
     return false
   }

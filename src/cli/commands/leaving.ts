@@ -4,6 +4,7 @@ import { clientOf, optionsOf, statusOf } from '../agent-access.ts'
 import { timeoutMsOf } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
 import { drainMsOf } from './draining.ts'
+import { acceptedOf } from './volume-loss.ts'
 
 /** Whether this node is leaving the cluster or has left it. Throws if the agent is unreachable. */
 export async function isDeparting(invocation: Invocation): Promise<boolean> {
@@ -33,7 +34,11 @@ export class Departure {
     const client = await clientOf(this.#invocation)
     try {
       this.#isOurs = !(await isDeparting(this.#invocation))
-      await client.leave({ ...leaveOptionsOf(this.#invocation), unlessStranded })
+      await client.leave({
+        ...leaveOptionsOf(this.#invocation),
+        unlessStranded,
+        acceptLoss: acceptedOf(this.#invocation),
+      })
       return 0
     } catch (error) {
       if (this.#invocation.signal.aborted) return 1

@@ -1,5 +1,6 @@
 import type { RemoveResult } from '../../client/types.ts'
 import { formatAge } from '../../core/status/phrases.ts'
+import { hasCode } from '../../errors/index.ts'
 import { clientOf, noQuorumText, optionsOf } from '../agent-access.ts'
 import { usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, timeFlag } from '../command.ts'
@@ -101,7 +102,7 @@ async function leave(invocation: Invocation): Promise<void> {
     await client.leave(options)
   } catch (error) {
     // The end of the wait does not cancel the request.
-    if (seen.has('leaving') || (signal.aborted && seen.has('draining')))
+    if (seen.has('leaving') || ((signal.aborted || hasCode(error, 'ERR_TIMEOUT')) && seen.has('draining')))
       terminal.stderr.write(
         'This node is still leaving the cluster. To keep it, run `muster node leave --cancel`.\n',
       )

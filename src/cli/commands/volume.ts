@@ -11,6 +11,7 @@ import { agentFlags, type Command, type Flag, type Invocation, outputFlag } from
 import { backupKeyFlags, signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { volumesText } from '../resources.ts'
+import { acceptedOf, acceptLossFlag } from './volume-loss.ts'
 
 export const credentialsFlag: Readonly<Record<string, Flag>> = {
   's3-credentials': {
@@ -85,7 +86,7 @@ export const volumeCommands: readonly Command[] = [
         optionsOf(invocation),
       )
       await printBackups(invocation, taken)
-      const { items } = await client.volumes(optionsOf(invocation))
+      const { items, isAlone } = await client.volumes(optionsOf(invocation))
       for (const { claim, problem, remedy } of items)
         if (problem && taken.some((one) => one.claim === claim))
           terminal.stderr.write(`warning: ${claim}: ${problem}. ${remedy}\n`)
@@ -94,7 +95,7 @@ export const volumeCommands: readonly Command[] = [
           places.every((place) => place === node || place.endsWith('(damaged)')) &&
           !items.some(({ name, protection }) => name === volume && protection === 'local'),
       )
-      if (alone)
+      if (alone && !isAlone)
         throw new MusterError('ERR_VOLUME', {
           detail: `the backup of ${alone.claim} is only on ${alone.node}, which also has the volume`,
           remedy:
@@ -184,9 +185,12 @@ move goes on.`,
     path: ['volume', 'discard'],
     subject: 'agent',
     summary: 'Delete the data of a claim that a move or a restore has set aside',
+    description:
+      'It is refused unless a reachable node has the data that replaced it, or --accept-loss names the claim.',
     positionals: [{ name: 'CLAIM' }],
     flags: {
       node: { type: 'string', value: 'NODE', summary: 'only on this node' },
+      ...acceptLossFlag,
       yes,
       ...signingFlags,
       ...agentFlags,
@@ -196,7 +200,11 @@ move goes on.`,
       const { words, flags, terminal } = invocation
       const deleted = await (
         await clientOf(invocation)
-      ).discardVolume(words[0] ?? '', { ...optionsOf(invocation), node: flags.text('node') })
+      ).discardVolume(words[0] ?? '', {
+        ...optionsOf(invocation),
+        node: flags.text('node'),
+        acceptLoss: acceptedOf(invocation),
+      })
       terminal.stdout.write(
         deleted.map(({ path, node }) => `Deleted ${path} on ${node}.\n`).join('') ||
           'No reachable node has set any of it aside.\n',

@@ -77,6 +77,14 @@ export interface OtherStorage {
   readonly name: string
 }
 
+/** Data of pods that a command would erase. */
+export interface StoredVolume {
+  /** The name by which its owner gives it up. For a `hostPath`, or a `disk` that cannot be inspected, that is its path. */
+  readonly claim: string
+  readonly kind: 'volume' | 'set-aside' | 'backups' | 'hostPath' | 'disk'
+  readonly path: string
+}
+
 export interface OpenRepository {
   readonly path: string
   readonly password: string
@@ -146,6 +154,16 @@ export interface VolumeTools {
   /** The bytes that a directory takes on the disk. */
   sizeOf(path: string): Promise<number>
   remove(path: string): Promise<void>
+}
+
+/** Port: a directory as a stream, with its owners, attributes, links and holes. */
+export interface VolumeArchives {
+  /** Throws unless this machine can do the rest. */
+  check(): Promise<void>
+  /** Ends without an error only if it is complete. */
+  pack(directory: string): AsyncGenerator<Uint8Array, void>
+  /** Creates the packed directory in an empty one, durably. */
+  unpack(parts: AsyncIterable<Uint8Array>, target: string): Promise<void>
 }
 
 export interface S3Credentials {

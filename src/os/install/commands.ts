@@ -73,6 +73,7 @@ export interface InstallRequest {
   readonly onDiagnostics: (diagnostics: readonly Diagnostic[]) => void
   readonly runStage: InstallMachineInit['runStage']
   readonly beforeErasing?: InstallMachineInit['beforeErasing']
+  readonly unsavedOn?: InstallMachineInit['unsavedOn']
   readonly askToErase?: InstallMachineInit['askToErase']
   readonly identity?: InstallMachineInit['identity']
 }
@@ -155,6 +156,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
     dryRun: request.dryRun,
     onTable: request.onTable,
     askToErase: request.dryRun ? undefined : request.askToErase,
+    unsavedOn: request.unsavedOn,
     identity: request.identity,
   })
   const afterwards =
@@ -376,6 +378,8 @@ export interface ResetRequest {
   readonly validate?: Validate | undefined
   /** From `resetScope`. */
   readonly dataDisks?: readonly string[]
+  /** From `markVolumes`. */
+  readonly volumes?: readonly string[] | undefined
   readonly force: boolean
 }
 
@@ -403,13 +407,13 @@ export async function checkReset(
  * data that the cluster may still need.
  */
 export async function runReset(
-  { root, level, left, force, validate, dataDisks = [] }: ResetRequest,
+  { root, level, left, force, validate, dataDisks = [], volumes }: ResetRequest,
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
   if (level !== 'soft' && !left && !force && (await hasEtcdData(root)))
     throw new MusterError('ERR_RESET_MEMBER', { level })
   await checkReset({ root, level, force, validate }, installer)
-  await requestReset(installer, root, { level, left, ...(dataDisks.length > 0 && { dataDisks }) })
+  await requestReset(installer, root, { level, left, volumes, ...(dataDisks.length > 0 && { dataDisks }) })
   // The next boot performs the reset, so it must not wait in the boot menu.
   await clearLoaderOverrides(installer, root, { once: true })
 }

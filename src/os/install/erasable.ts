@@ -1,13 +1,21 @@
-import type { ErasableDisk } from '../../core/model/installer.ts'
+import { type ErasableDisk, installerTextMax } from '../../core/model/installer.ts'
 import { sha256 } from '../../system/sha256.ts'
 import type { DiskFacts } from '../model/disk-facts.ts'
 import { diskText } from '../model/disk-selector.ts'
 
-/** A disk as its owner is asked about it. The id changes if the disk is swapped or repartitioned. */
-export function asErasable(disk: DiskFacts): ErasableDisk {
+/** A disk as its owner is asked about it. The id changes if the disk is swapped or repartitioned, or has other volumes. */
+export function asErasable(disk: DiskFacts, unsaved = ''): ErasableDisk {
   const { path, sizeBytes, model, serial, table, signatures, partitions, volumes } = disk
-  const id = sha256(JSON.stringify([path, sizeBytes, model, serial, table, signatures, partitions, volumes]))
-  return { id, path, hardware: diskText(disk), content: contentOf(disk) }
+  const id = sha256(
+    JSON.stringify([path, sizeBytes, model, serial, table, signatures, partitions, volumes]) + unsaved,
+  )
+  const content = contentOf(disk) + (unsaved && `, including ${unsaved}`)
+  return {
+    id,
+    path,
+    hardware: diskText(disk),
+    content: content.length > installerTextMax ? `${content.slice(0, installerTextMax)}...` : content,
+  }
 }
 
 /** Partition types of GPT that only Windows creates: Microsoft reserved, and Windows recovery. */

@@ -64,7 +64,9 @@ export interface InstallMachineInit {
   /** Called with the ranked disks before anything is done. */
   readonly onTable: (choice: DiskChoice) => void
   /** Called once the image is verified and the data to be erased is logged. Throws to cancel. */
-  readonly beforeErasing?: ((device: string) => Promise<void>) | undefined
+  readonly beforeErasing?: ((device: string, isConfirmed: boolean) => Promise<void>) | undefined
+  /** Names the volumes on a disk. Unless that is empty, `askToErase` must confirm the disk, whatever the configuration allows. */
+  readonly unsavedOn?: ((device: string) => Promise<string>) | undefined
   /** Asks the owner, if only disks with data are left. Returns the id of the one to erase, or undefined to look again. */
   readonly askToErase?:
     | ((reason: string, disks: readonly ErasableDisk[]) => Promise<string | undefined>)
@@ -136,7 +138,8 @@ export async function installMachine(
   if (init.dryRun) return { kind: 'dry-run', disk: choice.disk.path, reason: choice.reason }
   if (choice.kind === 'boot-installed') return await bootInstalled(installer, choice.disk, say)
   const { content } = choice.table.find(({ disk }) => disk === choice.disk) ?? {}
-  if (content !== 'empty') await prepareErasing(verified, choice.disk.path, lossOn(choice.disk), init)
+  if (content !== 'empty')
+    await prepareErasing(verified, choice.disk.path, lossOn(choice.disk), init, choice.isConfirmed)
   await init.runStage('before-install')
   // After a power cut in between, a disk that held data still looks as if it did: the next try must take it again.
   if (content === 'foreign') await installer.firmware.noteInstalled(false)
@@ -153,19 +156,32 @@ export async function installMachine(
 async function chooseWithOwner(
   installer: InstallerComponents,
   criteria: DiskCriteria,
-  { askToErase, say }: InstallMachineInit,
-): Promise<DiskChoice> {
+  { askToErase, unsavedOn, say }: InstallMachineInit,
+): Promise<DiskChoice & { readonly isConfirmed?: boolean }> {
   let confirmed: string | undefined
   let logged = ''
   for (;;) {
     const disks = await surveyDisks(installer)
     const choice = chooseDisk(disks, criteria)
-    const candidates = erasableDisks(disks, criteria).slice(0, erasableMax)
-    if (choice.kind !== 'none' || askToErase === undefined || candidates.length === 0) return choice
-    const erasable = candidates.map(asErasable)
+    if (choice.kind === 'boot-installed' || askToErase === undefined) return choice
+    const isEmpty = (one: DiskFacts): boolean =>
+      choice.table.some((row) => row.disk === one && row.content === 'empty')
+    if (choice.kind === 'install' && (isEmpty(choice.disk) || !(await unsavedOn?.(choice.disk.path))))
+      return choice
+    const candidates =
+      choice.kind === 'install' ? [choice.disk] : erasableDisks(disks, criteria).slice(0, erasableMax)
+    if (candidates.length === 0) return choice
+    const erasable: ErasableDisk[] = []
+    for (const one of candidates) erasable.push(asErasable(one, await unsavedOn?.(one.path)))
     const disk = candidates[erasable.map(({ id }) => id).indexOf(confirmed ?? '')]
     if (disk !== undefined)
-      return { kind: 'install', disk, table: choice.table, reason: `erasing ${disk.path} is confirmed` }
+      return {
+        kind: 'install',
+        disk,
+        table: choice.table,
+        reason: `erasing ${disk.path} is confirmed`,
+        isConfirmed: true,
+      }
     const line = `waiting for confirmation to erase a disk: ${erasable.map(erasableText).join('; ')}`
     if (line !== logged) say(line)
     logged = line
@@ -173,7 +189,11 @@ async function chooseWithOwner(
       ? 'This machine was installed before, but that disk is missing'
       : 'There is no empty disk to install to'
     confirmed = await askToErase(
-      choice.cause === 'ambiguous' ? 'Several disks could be used' : reason,
+      choice.kind === 'install'
+        ? 'The disk may hold the only copy of a volume'
+        : choice.cause === 'ambiguous'
+          ? 'Several disks could be used'
+          : reason,
       erasable,
     )
   }
@@ -265,11 +285,12 @@ async function prepareErasing(
   device: string,
   loss: string,
   { say, beforeErasing }: Pick<InstallMachineInit, 'say' | 'beforeErasing'>,
+  isConfirmed = false,
 ): Promise<void> {
   say('verifying the image before anything is erased')
   await verified.verify(manifestFiles)
   say(`warning: this erases ${loss}`)
-  await beforeErasing?.(device)
+  await beforeErasing?.(device, isConfirmed)
 }
 
 function lossOn(disk: DiskFacts): string {

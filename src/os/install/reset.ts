@@ -5,11 +5,13 @@ import type { InstallerComponents } from '../ports.ts'
 import { configPaths, persistentNames, persistentPaths, systemPaths } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
-import { exists, isMissing, namesIn, syncPath } from '../../system/files.ts'
+import { exists, isMissing, namesIn, readIfThere, syncPath } from '../../system/files.ts'
 import type { ResetLevel } from '../model/reset-level.ts'
 import { eraseTables } from './partition-table.ts'
 import { requireMounted } from './mounted.ts'
 import { resetDataDisks } from './reset-data-disks.ts'
+import { noteHostPaths } from './host-paths.ts'
+import { volumesSince } from './volumes-on-disk.ts'
 
 // A reset is requested by a flag in /config, and performed at the beginning of the next boot, before anything uses
 // the data. It removes files and creates no new file systems, so that both partitions can be mounted whenever the power
@@ -24,6 +26,8 @@ interface ResetFlag {
   readonly left: boolean
   /** UUIDs of the data disks that the operator was told would be deleted. The initrd reads them for `erase`. */
   readonly dataDisks?: readonly string[]
+  /** From `markVolumes`: any other volume cancels the reset. Before 0.5.0, a request has none. */
+  readonly volumes?: readonly string[] | undefined
 }
 
 /** Where k3s keeps etcd, below the persistent partition. */
@@ -77,6 +81,11 @@ export async function performReset(
   if (text === undefined) return { restart: false, notes: [] }
   const request = parseFlag(text)
   const notes: string[] = []
+  const objection = await objectionTo(root, request)
+  if (objection !== undefined) {
+    await cancelReset(root)
+    return { restart: false, notes: [objection] }
+  }
   if (request === undefined) notes.push('the reset request is unreadable: nothing was reset')
   else if (request.level === 'erase') notes.push('this image did not erase the disk: nothing was reset')
   else if (request.level === 'reinstall') {
@@ -109,6 +118,25 @@ export async function cancelReset(root: string): Promise<void> {
   if (!(await exists(flag))) return
   await rm(flag)
   await syncDirectory(dirname(flag))
+}
+
+/**
+ * For the agent, which also sees the data disks, and comes before the initrd's `erase`. Returns why it has cancelled a
+ * pending reset.
+ */
+export async function guardReset(root: string): Promise<string | undefined> {
+  await noteHostPaths(root)
+  const text = await readIfThere(join(root, systemPaths.config, configPaths.reset))
+  const objection = await objectionTo(root, parseFlag(text ?? ''))
+  if (objection !== undefined) await cancelReset(root)
+  return objection
+}
+
+async function objectionTo(root: string, request: ResetFlag | undefined): Promise<string | undefined> {
+  if (request?.volumes === undefined) return undefined
+  const names = (await volumesSince(root, request.level, request.volumes)).map(({ claim }) => claim)
+  if (names.length === 0) return undefined
+  return `the reset is cancelled, because it would also erase the new data of ${names.join(', ')}: run \`muster machine reset\` again`
 }
 
 function parseFlag(text: string): ResetFlag | undefined {

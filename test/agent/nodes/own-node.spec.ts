@@ -1,6 +1,8 @@
 // Proves that a machine drains its own node before it leaves or restarts, and takes pods again when it stays or is back:
 // with production nodes on a virtual clock, and a small Kubernetes in memory.
+import { setImmediate } from 'node:timers/promises'
 import { beforeEach, expect, it } from 'vitest'
+import { Departure } from '../../../src/agent/features/volumes/protection/departure.ts'
 import { OwnNode, type OwnNodeInit } from '../../../src/agent/features/nodes/own-node.ts'
 import type { Effect, LocalAnswer } from '../../../src/core/effect.ts'
 import type { LocalRequest } from '../../../src/core/input.ts'
@@ -61,6 +63,8 @@ async function pass(own: OwnNode, ms: number): Promise<void> {
   for (const end = cluster.now + ms; cluster.now < end;) {
     cluster.run(2_000)
     await own.tick()
+    // The work on volumes runs in the background.
+    await setImmediate()
   }
 }
 
@@ -241,3 +245,30 @@ it.each(['leave', 'restart'] as const)(
     expect(kube.on(name)).toEqual([])
   },
 )
+
+it.each([
+  [['shop/log'], false, ['web'], 'the volume shop/db cannot move: no room'],
+  [['shop/log', 'shop/db'], true, [], ''],
+])('leaves only %j behind, or stays without evicting a pod', async (mayStrand, hasLeft, pods, message) => {
+  const { name } = placeOf(worker)!
+  const volumes = ['shop/log', 'shop/db'].map((claim) => ({ name: claim, claim, node: name, shape: {} }))
+  const own = new OwnNode({
+    nodes: kube,
+    logger,
+    now: () => cluster.now,
+    agent: { view: () => cluster.view(worker), request: (asked) => request(worker, asked) },
+    evacuate: (_, mustMove) =>
+      new Departure({
+        mustMove,
+        peers: { own: { name }, find: () => undefined },
+        inventory: { current: async () => volumes },
+        evacuate: () => Promise.reject(new Error('no room')),
+        backUp: async () => undefined,
+      } as never),
+  })
+  kube.place('web', name)
+  await own.leave(limitMs, mayStrand)
+  await pass(own, 60_000)
+  expect([cluster.view(worker).own.left, kube.on(name)]).toEqual([hasLeft, pods])
+  expect((await own.leave(limitMs, mayStrand)).message).toContain(message)
+})

@@ -121,5 +121,37 @@ it('warns of a host path in the list, and before it discards the last data of a 
     'GET /v1/volumes/others': () => ({ items: [{ kind: 'hostPath', namespace: 'shop', name: '/srv' }] }),
   })
   expect((await run('volume', 'list')).stderr).toContain('does not back up the hostPath "/srv"')
-  await expect(discardVolume(session, claim, undefined)).rejects.toThrow('no protected volume')
+  await expect(discardVolume(session, claim, undefined, [claim])).rejects.toThrow('no protected volume')
+})
+
+it.each([
+  ['is on a reachable node', {}, 'permanently'],
+  ['is on a dead node', { state: 'unreachable' }, 'This would erase'],
+  ['is not reported by its node', { isFilling: undefined }, 'This would erase'],
+  ['is a new volume of the same claim', { name: 'pvc-new' }, 'This would erase'],
+])('discards only what has been replaced: the current data %s', async (_, change, text) => {
+  const items = [
+    { ...volumeOn(node), state: 'set-aside' },
+    { ...list.items[0], isFilling: false, ...change },
+  ]
+  const { session } = await newSession({ 'GET /v1/volumes': () => ({ items }) })
+  await expect(discardVolume(session, claim, undefined)).rejects.toThrow(text)
+})
+
+it.each([
+  [true, 0],
+  [false, 1],
+])('takes a mistyped annotation for no missing copy (alone: %s)', async (isAlone, code) => {
+  const { run } = await newSession({
+    'GET /v1/volumes': () => ({
+      isAlone,
+      items: [{ ...list.items[0], protection: 'unprotected', problem: 'its annotation' }],
+    }),
+    'POST /v1/volumes/backups': (_: unknown, response: never) =>
+      streamLines(response, realTime, async (send) => void send({ kind: 'Done', result: [backup] })),
+  })
+  expect(await run('volume', 'backup')).toMatchObject({
+    code,
+    stderr: expect.stringContaining('its annotation'),
+  })
 })

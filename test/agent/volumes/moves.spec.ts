@@ -515,3 +515,31 @@ it('leaves an ephemeral volume to the drain', async () => {
   } as never).move(work)
   expect(evacuate).not.toHaveBeenCalled()
 })
+
+it.each([
+  ['draft', true, 'draft, send, check, release, send, receive, place, set-aside', /^$/],
+  ['final', true, 'draft, share, stage, final, send, check, release, send, receive, place, set-aside', /^$/],
+  ['draft', false, 'draft, send, place, unstage', /no room.*does not know/],
+])(
+  'streams a volume whose node has no room for the %s pass (upgraded: %s)',
+  async (full, isNew, steps, fault) => {
+    const { peers, operations, operation, leave } = newSite(volumeOn(a))
+    const log: string[] = []
+    const ask = async (
+      _: string,
+      kind: string,
+      body: { step?: string; isSaved?: boolean; isFinal?: boolean },
+    ) => {
+      const step =
+        body.step ?? (body.isSaved ? 'final' : kind === 'receive' && !body.isFinal ? 'check' : kind)
+      log.push(step)
+      if (step === full) throw new Error('on a: no room for volume backups')
+      if (step === 'send' && !isNew) throw new Error('on a: it does not know this request')
+      return { catalog: catalogOf(a, 0).signed }
+    }
+    Object.assign(peers, { ask })
+    await leave()
+    await operations.reconcile()
+    expect([log.join(', '), operation().fault?.detail ?? '']).toEqual([steps, expect.stringMatching(fault)])
+  },
+)

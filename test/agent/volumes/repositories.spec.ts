@@ -457,13 +457,13 @@ it('fills a bucket that was emptied, and blames none for a wrong key', async () 
 })
 
 it('calls data saved only while another node has it, also after this one has left', async () => {
-  const { take, parts, steps, directories, peers } = await newMachine()
+  const { take, parts, steps, directories, peers, world } = await newMachine()
   const path = pathOf(1)
   const alone = { nodes: [], directories: [], copies: [] }
   const moved = { ...alone, nodes: [other], directories: [directoryOn(other, 2)] }
-  // Each is as after a restart.
+  const holdings = new Holdings(parts as never)
   const states = async (survey: typeof moved) =>
-    (await new Holdings(parts as never).list(survey)).map(({ kind, state }) => `${kind} ${state}`)
+    (await holdings.list(survey)).map(({ kind, state }) => `${kind} ${state}`)
   await take()
   expect(await states(alone)).toEqual(['volume unsaved', 'backups unsaved'])
   expect(await states({ ...alone, nodes: [other] })).toEqual(['volume movable', 'backups movable'])
@@ -474,7 +474,26 @@ it('calls data saved only while another node has it, also after this one has lef
   expect(await states(moved)).toEqual(['set-aside unsaved', 'backups saved'])
   await steps.settle({ path, step: 'set-aside', isMoved: true }, work, self.id)
   Object.assign(peers, { own: undefined })
+  world.now += 180_000
   expect(await states(alone)).toEqual(['set-aside unsaved', 'backups unsaved'])
   Object.assign(peers, { all: [{ ...other, isConnected: true }] })
   expect(await states(alone)).toEqual(['set-aside saved', 'backups saved'])
+  world.now += dayMs
+  expect(await states(alone)).toEqual(['set-aside unsaved', 'backups unsaved'])
+})
+
+it('counts no ephemeral volume as a loss, also once the drain has deleted its claim', async () => {
+  const volume = { ...volumeOn(self, 1), isEphemeral: true }
+  const { take, parts, peers } = await newMachine(volume)
+  await take()
+  const protection = new Protection(parts as never)
+  const states = async () => (await protection.holdings()).map(({ state }) => state)
+  expect(await states()).toEqual(['ephemeral', 'ephemeral'])
+  vi.spyOn(protection, 'askServer').mockResolvedValue(null)
+  const departure = protection.departure(0, () => true)
+  await departure.move(work)
+  volume.isEphemeral = false
+  expect(await departure.finish(work)).toEqual([])
+  Object.assign(peers, { own: undefined })
+  expect(await states()).toEqual(['ephemeral', 'ephemeral'])
 })

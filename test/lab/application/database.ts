@@ -397,7 +397,7 @@ export async function loseDatabaseHost(lab: Lab): Promise<void> {
     () => 'what is set aside is not discarded',
     120,
     async () => {
-      await signed(lab, 'volume', 'discard', claim).catch(() => undefined)
+      await signed(lab, 'volume', 'discard', claim, '--accept-loss', claim).catch(() => undefined)
       const left = hostsOn(lab).flatMap((host) =>
         globSync(`${hostOf(lab.state, host).root}/var/lib/rancher/k3s/storage/.muster/aside/*_till*`),
       )

@@ -103,3 +103,20 @@ it('takes a signature only of the operator, for this machine and a disk that it 
   expect(await answer).toBe('b')
   expect(respond(signed('b'))).toContain('not waiting')
 })
+
+it.each([
+  ['', 0],
+  ['the volume shop/db', 2],
+])('waits for the owner only if `reinstall: wipe` would erase a volume: %j', async (unsaved, times) => {
+  const machine = new MemoryMachine(blankMachine)
+  await insertMedia([machine], { image })
+  const shown: string[] = []
+  const { outcome } = await insertMedia([machine], {
+    image: fakeImage({ version: '2' }),
+    block: { reinstall: 'wipe' },
+    unsavedOn: async () => unsaved,
+    askToErase: async (_, [disk]) => (shown.push(disk!.content) === 1 ? undefined : disk!.id),
+    beforeErasing: async (_, isConfirmed) => expect(isConfirmed).toBe(times > 0),
+  })
+  expect([outcome.kind, shown.filter((one) => one.endsWith(unsaved)).length]).toEqual(['installed', times])
+})

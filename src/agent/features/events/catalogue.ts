@@ -299,6 +299,12 @@ export const eventCatalogue = {
     isLogged: true,
     meaning: 'The node keeps data that a move or a restore has replaced.',
   },
+  ResetCancelled: {
+    scope: 'node',
+    level: 'warn',
+    isLogged: true,
+    meaning: 'A pending reset would have erased a volume that is newer than the command.',
+  },
   VolumeDiscarded: {
     scope: 'node',
     level: 'info',

@@ -1,7 +1,7 @@
 import { messageOf } from '../../../errors/index.ts'
-import type { Evacuator, Work } from '../volumes/work.ts'
+import { type Evacuator, faultOf, type Work } from '../volumes/work.ts'
 
-/** Runs the work on a leaving node's volumes in the background. A failure does not keep the node from leaving. */
+/** Runs the work on a leaving node's volumes in the background. */
 export class Evacuation {
   readonly #stop = new AbortController()
   readonly #volumes: Evacuator
@@ -9,6 +9,8 @@ export class Evacuation {
   message = 'Moving its volumes.'
   /** Once it is over: a warning for each volume that stays. */
   stranded: readonly string[] = []
+  /** Why a volume that has to move may not have. */
+  fault: string | undefined
 
   constructor(volumes: Evacuator) {
     this.#volumes = volumes
@@ -16,7 +18,8 @@ export class Evacuation {
 
   /** Before the drain. `finish` reports what is left. */
   move(onEnd: () => void): void {
-    void Promise.allSettled([this.#volumes.move(this.#begin('Moving its volumes'))]).then(() => {
+    void Promise.allSettled([this.#volumes.move(this.#begin('Moving its volumes'))]).then(([result]) => {
+      if (result.status === 'rejected') this.fault = faultOf(result.reason).detail
       this.phase = 'moved'
       if (!this.#stop.signal.aborted) onEnd()
     })
@@ -26,7 +29,10 @@ export class Evacuation {
   finish(): void {
     void this.#volumes
       .finish(this.#begin('Saving the volumes that stay'))
-      .catch((error: unknown) => [`this may strand local volumes: ${messageOf(error)}`])
+      .catch((error: unknown) => {
+        this.fault = faultOf(error).detail
+        return [`this may strand local volumes: ${messageOf(error)}`]
+      })
       .then((stranded) => {
         this.stranded = stranded
         this.phase = 'over'

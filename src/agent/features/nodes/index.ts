@@ -39,11 +39,12 @@ export function nodesFeature(
       ),
     aroundK3s: (k3s) => ({ run: (step) => demotions.run(step, k3s), observe: () => k3s.observe() }),
     routes: {
-      'POST /v1/leave': async ({ cancel, drainMs, unlessStranded }, response) => {
+      'POST /v1/leave': async ({ cancel, drainMs, unlessStranded, acceptLoss = [] }, response) => {
         if (!cancel && drainMs !== undefined)
           return {
-            ...acceptedOrThrow(await own.leave(drainMs, unlessStranded)),
+            ...acceptedOrThrow(await own.leave(drainMs, unlessStranded ? acceptLoss : undefined)),
             ...(own.stranded && { stranded: own.stranded }),
+            ...(own.isMoving && { isMoving: true }),
           }
         own.stay()
         return submit(context.agent, { kind: 'leave', cancel }, response)

@@ -44,7 +44,8 @@ export class OwnNode {
   #purpose: 'leaving' | 'restart' = 'restart'
   #askedAt = 0
   #limitMs = 0
-  #staysIfStranded = false
+  /** The only claims that may stay behind. Undefined: any may. */
+  #mayStrand: readonly string[] | undefined
   /** Why it has stayed, until the caller has heard that. */
   #refusal: string | undefined
   /** Set until no other operation holds up the drain. */
@@ -84,12 +85,16 @@ export class OwnNode {
     return this.#stranded
   }
 
+  get isMoving(): boolean {
+    return this.#evacuation?.phase === 'busy'
+  }
+
   /** Drains the node, then leaves the cluster. The caller repeats the call for as long as the answer is `Draining`. */
-  async leave(limitMs: number, unlessStranded = false): Promise<LocalAnswer> {
+  async leave(limitMs: number, mayStrand?: readonly string[]): Promise<LocalAnswer> {
     const refusal = this.#refusal
     this.#refusal = undefined
-    if (refusal && unlessStranded) return { accepted: false, reason: 'VolumesStranded', message: refusal }
-    this.#staysIfStranded = unlessStranded
+    if (refusal && mayStrand) return { accepted: false, reason: 'VolumesStranded', message: refusal }
+    this.#mayStrand = mayStrand
     const { agent } = this.#init
     const view = agent.view()
     if (view.own.left) return agent.request({ kind: 'leave', cancel: false })
@@ -130,6 +135,11 @@ export class OwnNode {
     if (drain === undefined && evacuation === undefined) return this.#uncordon()
     if (this.#purpose === 'restart' && this.#init.now() - this.#askedAt > restartHoldMs) return this.stay()
     if (evacuation?.phase === 'busy') return
+    if (evacuation?.fault !== undefined && this.#mayStrand) {
+      this.stay()
+      this.#refusal = evacuation.fault
+      return
+    }
     if (drain && this.#init.board && ((await this.#isHeldUp()) || this.#drain !== drain)) return
     // The cordon keeps the volumes of other nodes away.
     await drain?.step(evacuation?.phase === 'new' ? 'cordon' : 'drain')
@@ -140,12 +150,6 @@ export class OwnNode {
       return evacuation.move(() => this.#beginDrain('leaving', this.#limitMs))
     if (drain?.isOver === false) return
     if (evacuation && evacuation.phase !== 'over') return evacuation.finish()
-    const [reason] = evacuation?.stranded ?? []
-    if (reason && this.#staysIfStranded) {
-      this.stay()
-      this.#refusal = reason.replace(/\.$/, '')
-      return
-    }
     const { logger, agent } = this.#init
     if (drain) logger.info({ reason: 'Drained' }, drain.message)
     for (const warning of evacuation?.stranded ?? []) logger.warn({ reason: 'VolumeMoveFailed' }, warning)
@@ -187,7 +191,7 @@ export class OwnNode {
   /** Returns whether there is anything to do first. Without k3s, the volumes still get a last backup. */
   #beginLeaving(limitMs: number): boolean {
     this.stay()
-    const volumes = this.#init.evacuate?.(limitMs)
+    const volumes = this.#init.evacuate?.(limitMs, (claim) => this.#mayStrand?.includes(claim) === false)
     this.#evacuation = volumes && new Evacuation(volumes)
     this.#purpose = 'leaving'
     this.#waiting = { since: this.#init.now() }

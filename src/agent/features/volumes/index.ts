@@ -28,7 +28,7 @@ const lineBytes = 256 * 1_024
 export interface VolumesFeature extends Serving<'volumes'> {
   readonly items: () => readonly VolumeItem[]
   /** For one attempt to leave. Undefined if this node neither saves nor moves any volume. */
-  readonly evacuate: (drainMs: number) => Evacuator | undefined
+  readonly evacuate: (drainMs: number, mustMove: (claim: string) => boolean) => Evacuator | undefined
   /** The move or restore that is under way. Throws if no server can tell. */
   readonly operations: () => Promise<readonly OperationItem[]>
   /** Backs up the volumes of a namespace now, and waits. Empty if the site backs up none. Throws ERR_VOLUME. */
@@ -41,7 +41,7 @@ export interface VolumesFeature extends Serving<'volumes'> {
 
 /** Knows the local volumes. The code that saves and moves them is loaded once there are any. */
 export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | 'audit'>): VolumesFeature {
-  const { root, config, kubernetes, time, view } = context
+  const { root, config, kubernetes, time, view, logger, guardReset } = context
   const cache = new JsonCache<readonly LocalVolume[]>(join(root, config.stateDirectory, 'volumes.json'))
   const inventory = new VolumeInventory({ ...context, volumes: kubernetes.volumes, cache })
   let loading: Promise<Protection> | undefined
@@ -67,7 +67,14 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
         load().then((protection) => protection.backups()),
       ).catch(() => undefined)
     const source = isCurrent ? 'cluster' : inventory.known === undefined ? 'none' : 'cache'
-    return { apiVersion, kind: 'VolumeList', source, hasBackups: !blockerOf(context), items: items() }
+    return {
+      apiVersion,
+      kind: 'VolumeList',
+      source,
+      hasBackups: !blockerOf(context),
+      ...(loaded?.isAlone && { isAlone: true }),
+      items: items(),
+    }
   }
   const stream = <Result>(
     response: ServerResponse,
@@ -103,6 +110,19 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
         failure: { reason: 'Volumes', what: 'cannot list the volumes' },
         reconcile,
       },
+      ...(guardReset
+        ? [
+            {
+              name: 'reset-guard',
+              everyMs: 10_000,
+              failure: { reason: 'Volumes', what: 'cannot check what a reset would erase' },
+              reconcile: async (): Promise<void> => {
+                const note = await guardReset()
+                if (note !== undefined) logger.warn({ reason: 'ResetCancelled' }, note)
+              },
+            },
+          ]
+        : []),
     ],
     items,
     conditions: (current) => {
@@ -110,10 +130,10 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
       return [volumesProtected(all, blockerOf(context)), volumesAvailable(all)]
     },
     readChunk: async (chunk) => loaded?.readChunk(chunk),
-    evacuate: (drainMs) => {
+    evacuate: (drainMs, mustMove) => {
       if (!isUsed()) return undefined
       let departure: Evacuator | undefined
-      const open = async (): Promise<Evacuator> => (departure ??= (await load()).departure(drainMs))
+      const open = async (): Promise<Evacuator> => (departure ??= (await load()).departure(drainMs, mustMove))
       return {
         move: async (work) => (await open()).move(work),
         finish: async (work) => (await open()).finish(work),

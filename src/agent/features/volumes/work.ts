@@ -9,7 +9,7 @@ export interface Work {
   readonly report: (message: string) => void
 }
 
-/** Takes care of the volumes of a node that leaves. */
+/** Takes care of the volumes of a node that leaves. Each step throws as soon as one that has to move cannot. */
 export interface Evacuator {
   move(work: Work): Promise<void>
   /** Backs up those that stay, and returns a warning for each. */

@@ -31,7 +31,7 @@ export const obedientFirmware = (): FakeFirmware => ({ counter: 0, startsNext: t
 
 export interface Insertion extends Pick<
   InstallMachineInit,
-  'security' | 'owner' | 'beforeErasing' | 'refusal' | 'askToErase'
+  'security' | 'owner' | 'beforeErasing' | 'refusal' | 'askToErase' | 'unsavedOn'
 > {
   readonly image: FakeImage
   /** `install:` of its configuration, beside `auto`. */

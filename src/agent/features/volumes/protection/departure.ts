@@ -1,5 +1,5 @@
 import { type LocalVolume, nowhere } from '../../../../core/model/volumes.ts'
-import { type Evacuator, faultOf, type Work } from '../work.ts'
+import { type Evacuator, failure, faultOf, type Work } from '../work.ts'
 import type { Parts } from './parts.ts'
 
 /** Two nodes that cannot be cordoned must not pass a volume to and fro forever. */
@@ -12,6 +12,7 @@ interface DepartureInit extends Pick<Parts, 'inventory' | 'peers'> {
   readonly evacuate: (claim: string | undefined, work: Work) => Promise<unknown>
   /** Throws unless the backup has a copy elsewhere. */
   readonly backUp: (volume: LocalVolume, work: Work) => Promise<void>
+  readonly mustMove?: (claim: string) => boolean
 }
 
 /** Moves the volumes off this node. Another node that leaves may bring more meanwhile, or bring one back. */
@@ -20,24 +21,25 @@ export class Departure implements Evacuator {
   readonly #tried: LocalVolume[] = []
   readonly #faults = new Map<string, string>()
   #isMoving = false
+  /** The volumes that end with their pods. The cluster forgets that once the drain has ended their claims. */
+  readonly ephemeral: Set<string> = new Set()
 
   constructor(init: DepartureInit) {
     this.#init = init
   }
 
   async move(work: Work): Promise<void> {
-    const { peers, evacuate } = this.#init
-    const isDue = ({ name, node, path }: LocalVolume): boolean => {
+    const { peers, evacuate, mustMove } = this.#init
+    const isDue = ({ name, path }: LocalVolume): boolean => {
       const tries = this.#tried.filter((one) => one.name === name)
-      return (
-        node === peers.own?.name &&
-        tries.length < movesMax &&
-        tries.filter((one) => one.path === path).length < attemptsMax
-      )
+      return tries.length < movesMax && tries.filter((one) => one.path === path).length < attemptsMax
     }
     this.#isMoving = true
     for (;;) {
-      const next = (await this.#list()).find(isDue)
+      const own = (await this.#list()).filter(({ node }) => node === peers.own?.name)
+      const stuck = own.find((one) => !isDue(one) && mustMove?.(one.claim))
+      if (stuck) throw this.#refusal(stuck)
+      const next = own.find(isDue)
       if (next === undefined) return
       this.#tried.push(next)
       await evacuate(next.claim, work).catch((error: unknown) => {
@@ -48,7 +50,7 @@ export class Departure implements Evacuator {
   }
 
   async finish(work: Work): Promise<readonly string[]> {
-    const { inventory, peers, evacuate, backUp } = this.#init
+    const { inventory, peers, evacuate, backUp, mustMove } = this.#init
     if (this.#isMoving && (await inventory.current())) {
       await evacuate(undefined, work).catch(() => work.signal.throwIfAborted())
       await this.move(work)
@@ -57,23 +59,33 @@ export class Departure implements Evacuator {
     for (const volume of await this.#list()) {
       const { name, node, claim } = volume
       const fault = this.#faults.get(name)
-      if (node === peers.own?.name) {
+      const isHere = node === peers.own?.name
+      const isUnderWay = fault !== undefined && (node === nowhere || !peers.find(node)?.isConnected)
+      if ((isHere || isUnderWay) && mustMove?.(claim)) throw this.#refusal(volume)
+      if (isHere) {
         const saved = await backUp(volume, work).then(
           () => `\`muster volume move ${claim}\` brings it back from the backup that was just taken`,
           (error: unknown) => `Its last backup failed: ${faultOf(error).detail}`,
         )
-        const cause = fault ?? (this.#isMoving ? 'it has not moved' : 'k3s is not ready on this node')
-        warnings.push(`this strands the volume ${claim}: ${cause}. ${saved}.`)
-      } else if (fault !== undefined && (node === nowhere || !peers.find(node)?.isConnected))
+        warnings.push(`this strands the volume ${claim}: ${this.#causeOf(name)}. ${saved}.`)
+      } else if (isUnderWay)
         warnings.push(`this may strand the volume ${claim}, whose move has not ended: ${fault}.`)
     }
     return warnings
   }
 
+  #causeOf(name: string): string {
+    return this.#faults.get(name) ?? (this.#isMoving ? 'it has not moved' : 'k3s is not ready on this node')
+  }
+
+  #refusal({ name, claim }: LocalVolume): Error {
+    return failure(`the volume ${claim} cannot move: ${this.#causeOf(name)}`)
+  }
+
   async #list(): Promise<readonly LocalVolume[]> {
     const { inventory } = this.#init
-    return ((await inventory.current()) ?? inventory.known ?? []).filter(
-      ({ shape, isEphemeral }) => shape && !isEphemeral,
-    )
+    const all = (await inventory.current()) ?? inventory.known ?? []
+    for (const { name, isEphemeral } of all) if (isEphemeral) this.ephemeral.add(name)
+    return all.filter(({ name, shape }) => shape && !this.ephemeral.has(name))
   }
 }

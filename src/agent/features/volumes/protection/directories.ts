@@ -100,32 +100,66 @@ export class Directories {
     isFinal: boolean,
     signal: AbortSignal,
   ): Promise<void> {
+    const { id, directory, bytes } = snapshot
+    await this.#fill(
+      path,
+      bytes,
+      { snapshot: id, repository: repository.path, directory, isFinal },
+      (target, before) => {
+        const base = before?.repository === repository.path ? before.snapshot : undefined
+        return this.#init.tools.restore(repository, { snapshot: id, target, base }, signal)
+      },
+    )
+  }
+
+  /** Stages all of a volume's data without a repository. `write` creates `directory` in an empty one. */
+  async receive(
+    path: string,
+    { directory, bytes }: Pick<Snapshot, 'directory' | 'bytes'>,
+    write: (target: string) => Promise<void>,
+  ): Promise<void> {
+    await this.#fill(
+      path,
+      bytes,
+      { snapshot: '', repository: '', directory, isFinal: true },
+      async (target) => {
+        await this.#init.tools.remove(target)
+        await mkdir(target, { mode: 0o700 })
+        await write(target)
+      },
+    )
+  }
+
+  /** Throws unless a directory of this size can be staged. */
+  async reserve(path: string, bytes: number): Promise<void> {
     const { tools, keepFree, durable } = this.#init
     const home = this.onDisk('staged', path)
-    const before = await this.#staged(path)
-    if (before?.isFinal === true) return
     await mkdir(home, { recursive: true, mode: 0o700 })
     if (await isInMemory(home, durable))
       throw failure(`${dirname(path)} is not on a disk`, 'Choose another node with --to.')
-    const lack =
-      snapshot.bytes - (await tools.sizeOf(home)) - (await spaceAt(home, urgentFree(keepFree))).spare
+    const lack = bytes - (await tools.sizeOf(home)) - (await spaceAt(home, urgentFree(keepFree))).spare
     if (lack > 0)
       throw failure(
         `${dirname(path)} lacks ${bytesText(lack)}`,
         'Free some space, or choose another node with --to.',
       )
+  }
+
+  async #fill(
+    path: string,
+    bytes: number,
+    staged: Staged,
+    write: (target: string, before: Staged | undefined) => Promise<void>,
+  ): Promise<void> {
+    const home = this.onDisk('staged', path)
+    const before = await this.#staged(path)
+    if (before?.isFinal === true) return
+    await this.reserve(path, bytes)
     await rm(join(home, 'staged.json'), { force: true })
     await syncPath(home)
-    const base = before?.repository === repository.path ? before.snapshot : undefined
-    await tools.restore(repository, { snapshot: snapshot.id, target: join(home, 'files'), base }, signal)
-    if (!(await lstat(join(home, 'files', snapshot.directory))).isDirectory())
+    await write(join(home, 'files'), before)
+    if (!(await lstat(join(home, 'files', staged.directory))).isDirectory())
       throw failure('the backup holds no directory')
-    const staged: Staged = {
-      snapshot: snapshot.id,
-      repository: repository.path,
-      directory: snapshot.directory,
-      isFinal,
-    }
     await writeDurably(join(home, 'staged.json'), JSON.stringify(staged), 0o600)
   }
 

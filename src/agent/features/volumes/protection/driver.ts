@@ -7,6 +7,7 @@ import { requireCatalog } from './catalog.ts'
 import { describe, type Item, type Journal, type Operation } from './journal.ts'
 import type { Kind, Messages, Taken } from './messages.ts'
 import type { Parts } from './parts.ts'
+import { lacksRoom } from './store.ts'
 
 const beatMs = 3_000
 const takeOverMs = 30_000
@@ -25,6 +26,8 @@ export class Driver {
   readonly #journal: Journal
   #seen = { mark: '', at: 0 }
   #failing = { mark: '', at: 0 }
+  /** The operation whose source has no room for a repository. A server that takes over finds that out again. */
+  #direct = ''
 
   constructor(parts: Parts, journal: Journal) {
     this.#parts = parts
@@ -113,15 +116,12 @@ export class Driver {
   async #copy(operation: Operation, work: Work): Promise<void> {
     for (const item of operation.items) {
       const { source, from } = item
-      if (source === 'live')
-        await this.#stage(
-          operation,
-          item,
-          await this.#ask(from!.id!, 'draft', { path: from!.path }, work),
-          false,
-          work,
+      if (source === 'live') {
+        const draft = await this.#unlessFull(operation, work, () =>
+          this.#ask(from!.id!, 'draft', { path: from!.path }, work),
         )
-      else if (source !== 'disk') await this.#stage(operation, item, source, true, work)
+        if (draft !== 'full') await this.#stage(operation, item, draft, false, work)
+      } else if (source !== 'disk') await this.#stage(operation, item, source, true, work)
     }
     await awaitTurn(this.#parts, { kind: 'switch' }, work)
     await this.#awaitBudgets(operation, work)
@@ -168,18 +168,55 @@ export class Driver {
       ({ from, source }) => `${from!.id} ${source === 'live'}`,
     ).values()) {
       const { from, source, claim } = group[0]!
-      const request = { paths: group.map((item) => item.from!.path), isSaved: source === 'live' }
-      let taken: readonly Taken[] | null
-      while ((taken = await this.#ask(from!.id!, 'release', request, work)) === null) {
-        if (time.now() > giveUpAt)
-          throw failure(`a pod on ${from!.node} keeps using ${claim}`, 'End it, and retry.')
-        work.report(`waiting for the pods of ${claim} to end`)
-        await time.sleep(podsPollMs, work.signal)
-        await this.#deletePods(items, () => true)
+      const paths = group.map((item) => item.from!.path)
+      const release = async (isSaved: boolean): Promise<readonly Taken[]> => {
+        for (;;) {
+          const taken = await this.#ask(from!.id!, 'release', { paths, isSaved }, work)
+          if (taken) return taken
+          if (time.now() > giveUpAt)
+            throw failure(`a pod on ${from!.node} keeps using ${claim}`, 'End it, and retry.')
+          work.report(`waiting for the pods of ${claim} to end`)
+          await time.sleep(podsPollMs, work.signal)
+          await this.#deletePods(items, () => true)
+        }
       }
-      if (request.isSaved)
-        for (const [at, item] of group.entries()) await this.#stage(operation, item, taken[at]!, true, work)
+      if (source !== 'live') {
+        await release(false)
+        continue
+      }
+      const taken = await this.#unlessFull(operation, work, () => release(true))
+      if (taken === 'full') await release(false)
+      for (const [at, item] of group.entries())
+        await (taken === 'full'
+          ? this.#stream(operation, item, true, work)
+          : this.#stage(operation, item, taken[at]!, true, work))
     }
+  }
+
+  /** `full`: the source has no room for the snapshots, but the volumes can be streamed, which no node before 0.5.0 does. */
+  async #unlessFull<T>(operation: Operation, work: Work, take: () => Promise<T>): Promise<T | 'full'> {
+    if (this.#direct === operation.id) return 'full'
+    try {
+      return await take()
+    } catch (error) {
+      const fault = faultOf(error)
+      if (!lacksRoom(fault)) throw error
+      for (const item of operation.items.filter(({ source }) => source === 'live'))
+        await this.#stream(operation, item, false, work).catch((cause: unknown) => {
+          throw failure(
+            `${fault.detail}, and a direct copy is not possible (${faultOf(cause).detail})`,
+            fault.remedy,
+          )
+        })
+      this.#direct = operation.id
+      return 'full'
+    }
+  }
+
+  async #stream({ to }: Operation, item: Item, isFinal: boolean, work: Work): Promise<void> {
+    const from = { id: item.from!.id!, path: item.from!.path }
+    const bytes = await this.#ask(from.id, 'send', { path: from.path, reader: to.id }, work)
+    await this.#ask(to.id, 'receive', { path: item.path, from, bytes, isFinal }, work)
   }
 
   /** If the target has died, the volumes name it all the same: it may have placed them. */

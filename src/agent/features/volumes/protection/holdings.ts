@@ -4,61 +4,51 @@ import { byLineage, lastBackup } from '../../../../core/backups/volume-choice.ts
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { directoryOf, storeDirectory } from '../../../../core/model/volumes.ts'
 import { exists } from '../../../../system/files.ts'
-import { JsonCache } from '../../../../system/json-cache.ts'
-import { Locks } from '../work.ts'
 import { backupsIn } from './catalog.ts'
 import { pathAt } from './directories.ts'
 import type { Parts } from './parts.ts'
 import { backupsOf, type Survey } from './survey.ts'
 
-/** For so long after it has left, a node trusts what it heard last even without a link. */
-const freshMs = 120_000
+/** How long a node that has left trusts another's last report: time for a reset to finish leaving. */
+const trustedMs = { linked: 900_000, unlinked: 120_000 }
 /** A directory is later than all of its backups. */
 const latest = Number.MAX_SAFE_INTEGER
 
 /** A state of a volume: one of its backups, or the directory itself. */
 type Version = Parameters<typeof byLineage>[0]
 
-/** Tells which of this node's data other nodes have. They answer no node that has left, so their last word is kept. */
+/** Tells which of this node's data other nodes have. They answer no node that has left, so their last word counts for a while. */
 export class Holdings {
   readonly #parts: Parts
-  readonly #cache: JsonCache<Readonly<Record<NodeId, readonly Version[]>>>
-  readonly #saving = new Locks()
-  readonly #heardAt = new Map<NodeId, number>()
-  #heard: Readonly<Record<NodeId, readonly Version[]>> | undefined
+  readonly #heard = new Map<NodeId, { readonly at: number; readonly versions: readonly Version[] }>()
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#cache = new JsonCache(join(parts.store.path, 'elsewhere.json'))
   }
 
-  note(survey: Survey): Promise<void> {
-    const { peers, time, signal } = this.#parts
-    return this.#saving.hold([''], signal, async () => {
-      const before = Object.entries(this.#heard ?? (await this.#cache.load()) ?? {})
-      this.#heard = Object.fromEntries([
-        ...before.filter(([id]) => peers.find(id)),
-        ...survey.nodes.map(({ id }) => [id, versionsOn(id, survey)] as const),
-      ])
-      if (peers.own?.isLeaving === false) this.#heardAt.clear()
-      for (const { id } of survey.nodes) this.#heardAt.set(id, time.now())
-      await this.#cache.save(this.#heard)
-    })
+  note(survey: Survey): void {
+    const { peers, time } = this.#parts
+    for (const id of this.#heard.keys())
+      if (peers.own?.isLeaving === false && !peers.find(id)?.isConnected) this.#heard.delete(id)
+    for (const { id } of survey.nodes)
+      this.#heard.set(id, { at: time.now(), versions: versionsOn(id, survey) })
   }
 
-  async list(survey: Survey): Promise<readonly VolumeHolding[]> {
+  /** @param drained the ephemeral volumes that this node had when it began to leave */
+  async list(survey: Survey, drained?: ReadonlySet<string>): Promise<readonly VolumeHolding[]> {
     const { peers, self, time, directories, store, inventory } = this.#parts
-    await this.note(survey)
+    this.note(survey)
     const hasLeft = peers.own?.isLeaving !== false
     const others = (
       hasLeft
         ? peers.all.filter(
             ({ id, isConnected }) =>
-              isConnected || time.now() - (this.#heardAt.get(id) ?? -Infinity) < freshMs,
+              time.now() - (this.#heard.get(id)?.at ?? -Infinity) <
+              trustedMs[isConnected ? 'linked' : 'unlinked'],
           )
         : survey.nodes
     ).filter(({ id, isLeaving }) => id !== self && !isLeaving)
-    const elsewhere = others.flatMap(({ id }) => this.#heard?.[id] ?? [])
+    const elsewhere = others.flatMap(({ id }) => this.#heard.get(id)?.versions ?? [])
     const isSaved = (own: Version): boolean =>
       elsewhere.some(
         (one) =>
@@ -74,15 +64,22 @@ export class Holdings {
         : movable.some(({ name }) => name === directoryOf(own.directory).volume)
           ? 'movable'
           : 'unsaved'
+    const endsWithPod = (volume: string): boolean =>
+      (hasLeft && drained?.has(volume)) ||
+      (inventory.known ?? []).some(({ name, isEphemeral }) => name === volume && isEphemeral)
     const items: VolumeHolding[] = []
     for (const { path, stage } of await directories.list()) {
-      const { claim, name } = directoryOf(path)
+      const { claim, name, volume } = directoryOf(path)
       if (stage === 'live' || stage === 'held')
         items.push({
           claim,
           kind: 'volume',
           path: pathAt(stage, path),
-          state: movable.some((one) => one.path === path) ? 'movable' : 'unsaved',
+          state: endsWithPod(volume)
+            ? 'ephemeral'
+            : movable.some((one) => one.path === path)
+              ? 'movable'
+              : 'unsaved',
         })
       // What a restore has replaced, or a dead node has kept, has writes that no later generation has.
       if (stage === 'aside')
@@ -100,7 +97,7 @@ export class Holdings {
           claim: catalog.claim,
           kind: 'backups',
           path: join(storeDirectory, id),
-          state: stateOf(last),
+          state: endsWithPod(catalog.volume) ? 'ephemeral' : stateOf(last),
         })
     }
     return items

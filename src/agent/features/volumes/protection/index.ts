@@ -88,6 +88,7 @@ export class Protection {
   readonly #surveyor: Surveyor
   readonly #schedule: Schedule
   readonly #holdings: Holdings
+  #departure: Departure | undefined
   #sizes: ReadonlyMap<string, { readonly bytes: number; readonly at: number }> = new Map()
 
   constructor(parts: Parts) {
@@ -137,7 +138,7 @@ export class Protection {
       loop('volume-survey', 20_000, async () => {
         peers.abortAbandoned()
         await store.tick()
-        await this.#holdings.note(await surveyor.take())
+        this.#holdings.note(await surveyor.take())
       }),
       loop('volume-backups', 10_000, async () => {
         if (await schedule.takeDue(work)) for (const { wakeup } of copiers) wakeup?.wake()
@@ -161,11 +162,16 @@ export class Protection {
     return this.#copies.readChunk(chunk)
   }
 
+  get isAlone(): boolean {
+    const { peers, targets } = this.#parts
+    return peers.all.length === 1 && targets().length === 0
+  }
+
   /** By the last survey. */
   present(items: readonly VolumeItem[]): readonly VolumeItem[] {
-    const { inventory, time, peers, targets } = this.#parts
+    const { inventory, time } = this.#parts
     const survey = this.#surveyor.last
-    const isAlone = peers.all.length === 1 && targets().length === 0
+    const { isAlone } = this
     return survey
       ? presentVolumes(items, { survey, volumes: inventory.known ?? [], now: time.wallMs() / 1_000, isAlone })
       : items
@@ -278,12 +284,13 @@ export class Protection {
   async holdings(): Promise<readonly VolumeHolding[]> {
     const { inventory, time } = this.#parts
     const [survey] = await Promise.all([this.#surveyor.take(), within(time, listMsMax, inventory.current())])
-    return this.#holdings.list(survey)
+    return this.#holdings.list(survey, this.#departure?.ephemeral)
   }
 
-  departure(drainMs: number): Evacuator {
+  departure(drainMs: number, mustMove: (claim: string) => boolean): Evacuator {
     const departure = new Departure({
       ...this.#parts,
+      mustMove,
       evacuate: (claim, work) => this.askServer('evacuate', { claim, drainMs }, work),
       backUp: async ({ claim, node, path }, work) => {
         const taken = await this.backUp({ claims: [claim] }, work)
@@ -291,11 +298,12 @@ export class Protection {
           throw failure(this.#schedule.faultOf(path)?.detail ?? 'no other node has a copy')
       },
     })
+    this.#departure = departure
     return {
       move: (work) => departure.move(work),
       finish: async (work) => {
         const warnings = await departure.finish(work)
-        await this.#holdings.note(await this.#surveyor.take(patientAttempts))
+        this.#holdings.note(await this.#surveyor.take(patientAttempts))
         return warnings
       },
     }

@@ -2,6 +2,7 @@ import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts
 import { failure, type Work } from '../work.ts'
 import { requireCatalog } from './catalog.ts'
 import type { Copies } from './copies.ts'
+import { DirectCopies } from './direct.ts'
 import { pathAt } from './directories.ts'
 import type { Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
@@ -9,10 +10,10 @@ import type { Responders } from './peers.ts'
 import { stage } from './stage.ts'
 import type { Taker } from './taker.ts'
 
-type Step = 'draft' | 'release' | 'share' | 'stage' | 'settle'
+type Step = 'draft' | 'release' | 'share' | 'stage' | 'send' | 'receive' | 'settle'
 
 /** What a node does to its own disk for a move or a restore. Only a server may ask: it can reach any volume through a pod. */
-export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Responders, Step> {
+export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Responders, Step | 'read'> {
   const { peers, locks, inventory, directories, tools, store, logger } = parts
   const nameOf = (path: string): string => directoryOf(path).volume
   const step =
@@ -35,7 +36,17 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
       return { ...volume, path }
     })
   }
+  const direct = new DirectCopies(parts)
   return {
+    read: (body, _, from) => direct.read(body, from),
+    send: step<'send'>(
+      ({ path }) => [nameOf(path)],
+      (body) => direct.send(body),
+    ),
+    receive: step<'receive'>(
+      ({ path }) => [nameOf(path)],
+      (body, work) => direct.receive(body, work),
+    ),
     draft: step<'draft'>(
       ({ path }) => [nameOf(path)],
       async ({ path }, work) => (await taker.take(await volumesAt([path]), 'draft', work))[0]!,
@@ -69,6 +80,7 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
       ({ path }) => [nameOf(path)],
       async ({ path, earlier, step: wanted, isMoved }) => {
         const { claim } = directoryOf(path)
+        direct.end(path)
         if (wanted === 'place') await directories.place(path, earlier)
         if (wanted === 'unstage') await directories.unstage(path)
         if (

@@ -48,7 +48,13 @@ export interface Messages {
   hold: [{ catalog: string }, null]
   backUp: [{ volumes: readonly string[] }, readonly Taken[]]
   verify: [{ volume: string; credentials?: VolumeIntent['credentials'] }, readonly VolumeCheck[]]
+  /** A part of a held directory's archive in base64, for the node that `send` has named. Empty at its end. */
+  read: [{ path: string; part: number }, string]
   // From servers only.
+  /** Lets a node `read` a directory once it is held. Returns its size. */
+  send: [{ path: string; reader: string }, number]
+  /** Stages a directory by `read`. Unless `isFinal`, it only checks that it could. */
+  receive: [{ path: string; from: { id: string; path: string }; bytes: number; isFinal: boolean }, null]
   draft: [{ path: string }, Taken]
   /** Takes directories from their pods, and backs them up if asked. null: a pod still has one. */
   release: [{ paths: readonly string[]; isSaved: boolean }, readonly Taken[] | null]
@@ -158,6 +164,12 @@ export const schemas: {
   verify: [
     z.object({ volume: text, credentials: intent.shape.credentials }),
     z.array(z.object({ claim, place: text, files: z.int(), repaired: z.int() })),
+  ],
+  read: [z.object({ path, part: z.int() }), text],
+  send: [z.object({ path, reader: text }), z.int()],
+  receive: [
+    z.object({ path, from: z.object({ id: text, path }), bytes: z.int(), isFinal: z.boolean() }),
+    none,
   ],
   draft: [z.object({ path }), taken],
   release: [z.object({ paths: z.array(path), isSaved: z.boolean() }), z.array(taken).nullable()],

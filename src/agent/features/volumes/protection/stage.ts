@@ -80,7 +80,7 @@ function requireEarlier(catalog: Catalog, path: string): void {
     throw failure('the catalog names later data than the cluster knows', 'Retry.')
 }
 
-async function requireRoom({ directories, settings }: Parts, path: string): Promise<void> {
+export async function requireRoom({ directories, settings }: Parts, path: string): Promise<void> {
   const space = await spaceAt(directories.onDisk('staged', path), urgentFree(settings.keepFree)).catch(
     () => undefined,
   )

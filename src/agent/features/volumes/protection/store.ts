@@ -122,6 +122,11 @@ export function isOutOfRoom({ detail }: Fault): boolean {
   return detail.startsWith(noRoom)
 }
 
+/** Also if another node has passed it on, or the disk has filled up between two checks. */
+export function lacksRoom({ detail }: Fault): boolean {
+  return detail.includes(noRoom) || /no space left on device/i.test(detail)
+}
+
 /** The percentage that even a restore leaves free. k3s evicts pods below 5. */
 export function urgentFree(keepFree: number): number {
   return Math.min(keepFree, 10)
