@@ -68,7 +68,7 @@ export const ciStages: readonly Stage[] = [
 /** These only compute, so they run beside all stages of CI, and get the time that those leave. */
 export const ciSearches: readonly Part[] = [
   { name: 'sequences', argv: ['npm', 'run', 'sequences', '--', '--pairs'] },
-  { name: 'shop', argv: ['npm', 'run', 'sequences', '--', '--shop', '--seeds', '20'] },
+  { name: 'shop', argv: ['npm', 'run', 'sequences', '--', '--shop', '--seeds', '18'] },
   seeds('hostile', 300),
   seeds('beyond-premise', 60),
   seeds('disasters', 60, 3),
@@ -87,6 +87,7 @@ export const longParts: readonly Part[] = [
   { name: 'explorer', argv: ['npm', 'run', 'explore'] },
   { name: 'mutants', argv: ['npm', 'run', 'sim', '--', '--mutants'] },
   { name: 'shop-pairs', argv: ['npm', 'run', 'sequences', '--', '--shop', '--pairs'] },
+  { name: 'overlaps', argv: ['npm', 'run', 'sequences', '--', '--overlaps', '--seeds', '1100'] },
   { name: 'sequence-mutants', argv: ['npm', 'run', 'sequences', '--', '--mutants'] },
   ...presets.map((faults) => ({
     ...seeds(faults, faults === 'hostile' ? 2_000 : 300),

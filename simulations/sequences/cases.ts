@@ -1,6 +1,6 @@
 import { seeded } from './generate.ts'
 import type { keySections, OperationName } from './operations/names.ts'
-import type { Sequence, Step } from './sequence.ts'
+import type { Overlap, Sequence, Step } from './sequence.ts'
 
 function fixed(
   name: string,
@@ -12,6 +12,18 @@ function fixed(
     seed: 1,
     ...site,
     steps: steps.map((run) => (typeof run === 'string' ? { run } : run)),
+  }
+}
+
+function overlapping(
+  name: string,
+  [first, phase, second]: readonly [string, string, string],
+  choices: Overlap['choices'] = {},
+): Sequence {
+  const calm = { clock: 'right', days: 0, full: 'none', isShareFull: false, ending: 'none', home: 'spare' }
+  return {
+    ...fixed(name, { nodes: 2, hasShop: true }),
+    overlap: { first, phase, second, choices: { ...calm, ...choices } },
   }
 }
 
@@ -172,6 +184,13 @@ export const cases: readonly Sequence[] = [
     { run: 'volume move, with another command', choices: { ...noFlags, phase: 'stop', other: 'upgrade' } },
   ),
   fixed('volume-survivor-has-old-data', { nodes: 2, hasShop: true }, 'the survivor has missed a move'),
+  overlapping('volume-reset-erases-what-a-restore-replaced', ['volume restore', 'copy', 'reset']),
+  overlapping('volume-order-is-lost', ['volume backup', 'frozen', 'volume verify'], {
+    clock: 'was ahead',
+    losesRepositories: true,
+    ending: 'death',
+  }),
+  overlapping('volume-is-protected-by-other-data', ['volume move', 'stop', 'volume verify']),
   fixed('volume-schedule', { nodes: 1, hasShop: true }, 'an hour passes'),
   fixed(
     'volume-disasters',

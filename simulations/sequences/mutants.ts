@@ -91,6 +91,21 @@ export const mutants: readonly Mutant[] = [
     'isIntact ? noneOutdated',
     'true ? noneOutdated',
   ]),
+  mutant('volume-reset-erases-what-a-restore-replaced', 'nothing erased', [
+    'agent/features/volumes/protection/driver',
+    "isMoved: source === 'live'",
+    'isMoved: true',
+  ]),
+  mutant('volume-order-is-lost', 'data', [
+    'agent/features/volumes/protection/taker',
+    'lastOrders[at]! + 1',
+    '0',
+  ]),
+  mutant('volume-is-protected-by-other-data', 'protected', [
+    'agent/features/volumes/protection/present',
+    'directory === directoryOf(path).name',
+    'true',
+  ]),
   mutant('remove-succeeds-without-a-quorum', 'exit code', [
     'client/nodes',
     'await session.lostQuorum()',

@@ -7,6 +7,7 @@ import { cases } from './cases.ts'
 import { tours, toursWithShop } from './generate.ts'
 import { mutants } from './mutants.ts'
 import { commandOperations, leftOut, shopOperations } from './operations/names.ts'
+import { pairs as overlaps, pairText, seededOverlap } from './overlaps/pairs.ts'
 import { Player, report } from './player.ts'
 
 test('every command is in the sequences, or is left out for a reason', () => {
@@ -28,6 +29,11 @@ test('the tours have every ordered pair of commands, except `heal` with the shop
   expect(new Set(pairs).size).toBe(
     (commandOperations.length + shopOperations.length) ** 2 - 2 * shopOperations.length,
   )
+})
+
+test('consecutive seeds start every command in every phase', () => {
+  const drawn = overlaps.map((_, at) => pairText(seededOverlap(5_000 + at).overlap!))
+  expect(new Set(drawn).size).toBe(overlaps.length)
 })
 
 test('the sequences follow every command of the page on keys', () => {

@@ -249,7 +249,7 @@ export const volumeFaults = {
       'data',
       'a move has no signer',
     )
-    fullPaths.add(on.path('/var/lib/rancher'))
+    for (const node of owner.nodes) fullPaths.add(node.path('/var/lib/rancher'))
     const { stderr } = await owner.suffer('reset --level data', on, {})
     fullPaths.clear()
     demand(
@@ -264,7 +264,9 @@ export const volumeFaults = {
     )
     await owner.expect([{}])
     await shopRuns(owner)
+    fullPaths.add(on.path('/var/lib/rancher'))
     await owner.must('reset --level data', on)
+    fullPaths.clear()
     demand((await shopRuns(owner)) !== on, 'data', 'the volume has not moved')
     await on.boot()
     await owner.expect([{}])

@@ -1,6 +1,7 @@
 import { nodeIdOf } from '../../../src/core/identity/peer-id.ts'
 import { save } from '../operations/arrange.ts'
 import type { Owner } from '../owner.ts'
+import type { Overlap } from '../sequence.ts'
 import { writeRelease } from '../site/apps.ts'
 import { repository } from '../site/images.ts'
 import type { Machine } from '../site/machine.ts'
@@ -24,13 +25,14 @@ export const signed = '--key first.key'
 const unattended = `--yes --timeout 2m ${signed}`
 const stranger = nodeIdOf(new Uint8Array(32).fill(1))
 
-/** Arranges what a command needs, so that it can start at any moment. @param ending that of a release's version */
+/** Arranges what a command needs, so that it can start at any moment. */
 export async function prepare(
   owner: Owner,
   name: string,
   { keeper, spare, away }: Cast,
-  ending = '',
+  { first, phase }: Overlap,
 ): Promise<Typed> {
+  const ending = phase === 'rolling-back' ? '-broken' : ''
   const count = owner.next()
   const before = (line: string): Promise<string> => owner.must(line, keeper)
   const applying = async (version = `1.${owner.next()}.0${ending}`): Promise<string> =>
@@ -91,6 +93,12 @@ export async function prepare(
     case 'unblock':
       if (name === 'unblock') await before(`ban ${stranger} ${signed}`)
       return anywhere(`${name} ${stranger} ${signed}`)
+    case 'rollout pause':
+    case 'rollout resume':
+    case 'rollout abort':
+      if (first !== 'upgrade')
+        await before(`upgrade --site ${repository}:1.${count}.0 --window 20:00-22:00 --no-wait ${signed}`)
+      return anywhere(`${name} ${name === 'rollout resume' ? '--window always' : ''} ${signed}`)
     case 'admission':
       return anywhere(`admission approve ${signed}`)
     case 'voucher new':

@@ -1,5 +1,6 @@
-import { existsSync } from 'node:fs'
-import { demand } from '../beliefs.ts'
+import { existsSync, rmSync } from 'node:fs'
+import { storeDirectory } from '../../../src/core/model/volumes.ts'
+import { demand, unknown } from '../beliefs.ts'
 import { otherThan, switchOff, untilMissed } from '../operations/arrange.ts'
 import type { Owner } from '../owner.ts'
 import { lastBackup } from '../promises.ts'
@@ -28,23 +29,11 @@ export async function playOverlap(owner: Owner, overlap: Overlap): Promise<void>
   const later = await prepare(
     owner,
     second,
-    first === second ? { ...cast, away: owner.pick([keeper, spare]) } : cast,
+    second === 'volume move' ? { ...cast, away: owner.pick([keeper, spare]) } : cast,
+    overlap,
   )
-  const earlier = await prepare(owner, first, cast, phase === 'rolling-back' ? '-broken' : '')
-  if (first === 'recover') {
-    await owner.must('backup last.age', keeper)
-    await owner.until(() =>
-      demand(
-        keeper.isServer || lastBackup([keeper], owner.beliefs.history)?.manifest.revision === 1,
-        'backed up',
-        'the worker has no backup',
-      ),
-    )
-    const lost = owner.nodes.filter((one) => one !== keeper)
-    switchOff(owner, ...lost)
-    await untilMissed(owner, keeper, lost)
-    acceptLastBackup(site, [keeper])
-  }
+  const earlier = await prepare(owner, first, cast, overlap)
+  if (first === 'recover') await loseAllBut(owner, keeper)
   setClock(owner, owner.pick(site.running), owner.choose('days', [0, 2, -2]))
   const reached = untilPhase(owner, phase)
   const running = [type(owner, earlier)]
@@ -69,14 +58,41 @@ export async function playOverlap(owner: Owner, overlap: Overlap): Promise<void>
   await checkProtected(site, keeper)
   fullPaths.clear()
   await comeToRest(owner, cast)
-  if (!owner.choose('endsWithRestore', [true, false])) return
-  for (const machine of site.machines) machine.clockErrorMs = 0
-  await type(owner, { line: `volume restore shop/db shop/log --yes ${signed}`, on: keeper })
+  await useLastBackup(owner, cast)
+}
+
+/** Shows which backup counts as the last after all that. */
+async function useLastBackup(owner: Owner, cast: Cast): Promise<void> {
+  const [{ site }, { keeper, spare }] = [owner, cast]
+  const ending = owner.choose('ending', ['none', 'restore', 'death'])
+  if (ending === 'none') return
+  for (const machine of site.running) setClock(owner, machine, 0)
+  if (ending === 'death' && site.shop!.running?.on === spare) {
+    switchOff(owner, spare)
+    await untilMissed(owner, keeper, [spare])
+  } else await type(owner, { line: `volume restore shop/db shop/log --yes ${signed}`, on: keeper })
   await comeToRest(owner, cast)
 }
 
+/** Only one node is left, with a backup of etcd that knows the volumes. */
+async function loseAllBut(owner: Owner, keeper: Machine): Promise<void> {
+  await owner.must('backup last.age', keeper)
+  await owner.until(() =>
+    demand(
+      keeper.isServer || lastBackup([keeper], owner.beliefs.history)?.manifest.revision === 1,
+      'backed up',
+      'the worker has no backup',
+    ),
+  )
+  const lost = owner.nodes.filter((one) => one !== keeper)
+  switchOff(owner, ...lost)
+  await untilMissed(owner, keeper, lost)
+  acceptLastBackup(owner.site, [keeper])
+}
+
 /** The pod runs, and has two backups whose dates may be in the wrong order. */
-async function openShop(owner: Owner, { first, second }: Overlap): Promise<Cast> {
+async function openShop(owner: Owner, overlap: Overlap): Promise<Cast> {
+  const { first, second } = overlap
   const { site } = owner
   const server = owner.pick(owner.nodes.filter(({ isServer }) => isServer))
   const other = owner.nodes.find(({ isServer }) => !isServer) ?? otherThan(owner, server)
@@ -93,12 +109,17 @@ async function openShop(owner: Owner, { first, second }: Overlap): Promise<Cast>
   for (const days of { right: [0], 'was ahead': [2, 0], 'is behind': [0, -2] }[clock]) {
     setClock(owner, home, days)
     await owner.must('volume backup', home)
+    if (days <= 0 || !owner.choose('losesRepositories', [false, false, true])) continue
+    site.tell(`${home.name} loses its repositories, and reboots`)
+    rmSync(home.path(storeDirectory), { recursive: true })
+    await home.boot()
+    await owner.expect([{ objects: unknown }])
   }
   setClock(owner, home, 0)
   const cast = { keeper, spare, away }
   if (second === 'volume discard' && first !== 'reset') {
     await sleep(1_000)
-    await type(owner, await prepare(owner, 'volume restore', cast))
+    await type(owner, await prepare(owner, 'volume restore', cast, overlap))
     await comeToRest(owner, cast)
   }
   return cast
@@ -117,6 +138,7 @@ function fill(site: Site, machines: readonly Machine[], isShareFull: boolean): v
 
 async function type({ site }: Owner, { line, on }: Typed): Promise<Output> {
   if (line.startsWith('volume restore')) acceptLastBackup(site, site.trusted)
+  if (line.startsWith('volume discard')) site.shop!.discarded.add('db')
   const output = await runCommand(site, on, line, undefined, patienceMs)
   demand(!/ERR_USAGE|ERR_INTERNAL/.test(output.stderr), 'no crash', output.stderr)
   checkNothingErased(site)
@@ -171,7 +193,7 @@ async function comeToRest(owner: Owner, { keeper, spare }: Cast): Promise<void> 
     demand(site.clusterCount === 1 && shop.phase === 'done', 'finishes', 'a move has not ended')
     demand(!site.running.some(({ isOnTrial }) => isOnTrial), 'finishes', 'a reboot has not ended')
     if (!shop.running && ++attempts % 4 === 0) {
-      const line = `volume move shop/db --yes ${signed}`
+      const line = `volume move shop/db shop/log --yes ${signed}`
       const advice = /--from-node 12D\w+/.exec((await type(owner, { line, on: keeper })).stderr)
       if (advice) await type(owner, { line: `${line} ${advice[0]}`, on: keeper })
     }

@@ -27,8 +27,11 @@ function read(path: string): string {
 }
 
 /** The complete snapshots on these machines and off-site, the last one first. */
-function snapshotsOn(machines: readonly Machine[], claim: string): readonly Stored[] {
-  return [...machines.map((one) => one.path(storeDirectory)), `share/volumes/shop_${claim}`]
+function snapshotsOn(machines: readonly Machine[], claim: string, hasShare = true): readonly Stored[] {
+  return [
+    ...machines.map((one) => one.path(storeDirectory)),
+    ...(hasShare ? [`share/volumes/shop_${claim}`] : []),
+  ]
     .flatMap(pathsIn)
     .flatMap((repository) => {
       const { text = '{}' } = JSON.parse(read(`${repository}/catalog.json`) || '{}') as { text?: string }
@@ -59,19 +62,26 @@ export function haveLastWrite({ shop }: Site, machines: readonly Machine[]): boo
   return claims.every((claim) => rowsOn(machines, claim).includes(shop!.last))
 }
 
-/** The owner never passes --accept-loss. So the last write still exists, and so does the last before each restore. */
+/** The owner never passes --accept-loss. So the last write still exists, and so does what a restore has replaced, until it is discarded. */
 export function checkNothingErased({ shop, machines }: Site): void {
   for (const claim of claims) {
     const kept = [...rowsOn(machines, claim), ...snapshotsOn(machines, claim).map(({ rows }) => rows)]
-    for (const write of [shop!.last, ...shop!.replaced])
+    const { last, replaced, discarded, accepted } = shop!
+    // A restore may have replaced the last write, although the pod has not started again yet.
+    const current = accepted ? [] : [last]
+    for (const write of discarded.has(claim) ? current : [last, ...replaced])
       demand(kept.includes(write), 'nothing erased', `write ${write} of shop/${claim} is on no disk`)
   }
 }
 
 /** From now on, the pod may start with the last backup on these machines or off-site, but with nothing older. */
-export function acceptLastBackup({ shop }: Site, machines: readonly Machine[]): void {
+export function acceptLastBackup({ shop, machines: all }: Site, machines: readonly Machine[]): void {
+  // What a banned node uploads may be forged, and is passed over on purpose.
+  const hasBan = all.some(({ id }) =>
+    machines.some(({ components }) => components.network.gater.isBanned(id)),
+  )
   const [db = [], log = []] = claims.map((claim) =>
-    snapshotsOn(machines, claim).flatMap(({ isBackup, rows }) => (isBackup ? rows : [])),
+    snapshotsOn(machines, claim, !hasBan).flatMap(({ isBackup, rows }) => (isBackup ? rows : [])),
   )
   shop!.accepted ??= [db.find((rows) => log.includes(rows)) ?? Infinity, Infinity]
 }

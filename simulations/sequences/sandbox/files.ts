@@ -12,7 +12,7 @@ function isFull(path: string): boolean {
   return fullPaths.values().some((full) => path.startsWith(full))
 }
 
-function requireSpace(path: string): void {
+export function requireSpace(path: string): void {
   if (isFull(path)) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
 }
 

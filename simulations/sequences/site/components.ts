@@ -29,7 +29,7 @@ import { installationsOf } from './images.ts'
 import { distributionOf, kubernetesOf } from './k3s.ts'
 import type { Machine } from './machine.ts'
 import { Host } from './network.ts'
-import { toolsOf } from './restic.ts'
+import { archives, toolsOf } from './restic.ts'
 
 const unsupported: SiteExchange = { serve: () => undefined, request: async () => 'unsupported' }
 const absent = (): Promise<never> => Promise.reject(new Error('a simulated machine cannot do that'))
@@ -138,6 +138,7 @@ export async function componentsOf(
       shop &&
       (async () => ({
         ...createVolumePorts({ root, backup: config.backup, seed, hasSystemd: false }),
+        archives,
         tools: toolsOf(machine, shop),
         objects: new VolumeObjects({ ask: (_, request) => shop.ask(request), askAsNode: absent }),
       })),

@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import type { OpenRepository, VolumeTools } from '../../../src/core/model/volumes.ts'
+import type { OpenRepository, VolumeArchives, VolumeTools } from '../../../src/core/model/volumes.ts'
 import { sha256 } from '../../../src/system/sha256.ts'
+import { requireSpace } from '../sandbox/files.ts'
 import { sleep } from '../sandbox/time.ts'
 import type { Machine } from './machine.ts'
 import type { Shop } from './shop.ts'
 
 function write(path: string, text: string): void {
+  requireSpace(path)
   mkdirSync(dirname(path), { recursive: true })
   writeFileSync(path, text)
 }
@@ -41,15 +43,18 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
     async snapshot(jobs, { pause }) {
       const taken = []
       if (pause) shop.isFrozen = true
-      for (const { repository, directory } of jobs) {
-        const pack = add(repository, 'data/00', readFileSync(join(directory, 'rows'), 'utf8'))
-        await step()
-        taken.push({
-          id: add(repository, 'snapshots', `${basename(directory)} ${pack} ${Date.now()}`),
-          bytes: 1,
-        })
+      try {
+        for (const { repository, directory } of jobs) {
+          const pack = add(repository, 'data/00', readFileSync(join(directory, 'rows'), 'utf8'))
+          await step()
+          taken.push({
+            id: add(repository, 'snapshots', `${basename(directory)} ${pack} ${Date.now()}`),
+            bytes: 1,
+          })
+        }
+      } finally {
+        if (pause) shop.isFrozen = false
       }
-      if (pause) shop.isFrozen = false
       return taken
     },
     async restore(repository, { snapshot, target }) {
@@ -76,4 +81,18 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
     exec: nothing,
     thaw: nothing,
   }
+}
+
+/** tar, for a move from a full disk. */
+export const archives: VolumeArchives = {
+  check: async () => undefined,
+  async *pack(directory) {
+    yield Buffer.from(`${basename(directory)} ${readFileSync(join(directory, 'rows'), 'utf8')}`)
+  },
+  async unpack(parts, target) {
+    const [name = '', rows = ''] = Buffer.concat(await Array.fromAsync(parts))
+      .toString()
+      .split(' ')
+    write(join(target, name, 'rows'), rows)
+  },
 }

@@ -36,6 +36,8 @@ export class Shop {
   during: ((step?: string) => Promise<void>) | undefined
   /** The last writes that were given up for a backup. */
   readonly replaced: number[] = []
+  /** The claims whose replaced data the owner has given up by name. */
+  readonly discarded = new Set<string>()
   readonly #site: Site
   #serial = 0
 
