@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import type { OpenRepository, VolumeArchives, VolumeTools } from '../../../src/core/model/volumes.ts'
 import { sha256 } from '../../../src/system/sha256.ts'
 import { requireSpace } from '../sandbox/files.ts'
@@ -90,9 +91,7 @@ export const archives: VolumeArchives = {
     yield Buffer.from(`${basename(directory)} ${readFileSync(join(directory, 'rows'), 'utf8')}`)
   },
   async unpack(parts, target) {
-    const [name = '', rows = ''] = Buffer.concat(await Array.fromAsync(parts))
-      .toString()
-      .split(' ')
+    const [name = '', rows = ''] = (await buffer(parts)).toString().split(' ')
     write(join(target, name, 'rows'), rows)
   },
 }
