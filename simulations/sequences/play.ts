@@ -18,7 +18,7 @@ async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
   const { site } = owner
   if (sequence.hasShop) site.shop = new Shop(site)
   await bootstrap(owner, sequence)
-  if (sequence.overlap) return void (await playOverlap(owner, sequence.overlap))
+  if (sequence.overlap) return playOverlap(owner, sequence.overlap).then(() => undefined)
   // What it throws is an uncaught exception, which ends the sequence.
   void site.shop?.run(owner.nodes.find(({ isServer }) => isServer)!)
   if (site.shop) await sleep(45_000)
