@@ -43,6 +43,11 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
     create: async ({ path, password }) => write(join(path, 'config'), sha256(password)),
     async snapshot(jobs, { pause }) {
       const taken = []
+      const resting = (): string =>
+        jobs
+          .map(({ directory, mustRest }) => mustRest && readFileSync(join(directory, 'rows'), 'utf8'))
+          .join()
+      const before = resting()
       if (pause) shop.isFrozen = true
       try {
         for (const { repository, directory } of jobs) {
@@ -56,7 +61,7 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
       } finally {
         if (pause) shop.isFrozen = false
       }
-      return taken
+      return resting() === before ? taken : 'changed'
     },
     async restore(repository, { snapshot, target }) {
       const { name, rows } = open(repository, snapshot)
