@@ -67,7 +67,9 @@ async function useLastBackup(owner: Owner, cast: Cast): Promise<void> {
   const ending = owner.choose('ending', ['none', 'restore', 'death'])
   if (ending === 'none') return
   for (const machine of site.running) setClock(owner, machine, 0)
-  if (ending === 'death' && site.shop!.running?.on === spare) {
+  // After a restore of etcd, the servers rejoin one by one.
+  const keepsQuorum = site.machines.length === 2 || site.machines.every(({ etcd }) => etcd)
+  if (ending === 'death' && keepsQuorum && site.shop!.running?.on === spare) {
     switchOff(owner, spare)
     await untilMissed(owner, keeper, [spare])
   } else await type(owner, { line: `volume restore shop/db shop/log --yes ${signed}`, on: keeper })
