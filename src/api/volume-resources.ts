@@ -50,8 +50,8 @@ export interface VolumeHolding {
   readonly claim: string
   readonly kind: 'volume' | 'set-aside' | 'backups'
   readonly path: string
-  /** `saved`: another node has the same data, or what became of it. `movable`: the node moves it when it leaves. */
-  readonly state: 'saved' | 'movable' | 'unsaved'
+  /** `saved`: another node has the same data, or what became of it. `movable`: the node moves it when it leaves. `ephemeral`: it ends with its pod. */
+  readonly state: 'saved' | 'movable' | 'ephemeral' | 'unsaved'
 }
 
 /** What a reset of this node would erase. */
@@ -74,6 +74,28 @@ export interface VolumeIntent {
   readonly newClaim?: string | undefined
   /** A key that may read the off-site bucket. */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined
+}
+
+/** A key that may list and read the bucket, if the nodes' own may not. */
+export interface VolumeSearch {
+  readonly credentials?: VolumeIntent['credentials']
+}
+
+/** A directory that pods could still mount, although its volume has later data. */
+export interface OutdatedVolume {
+  readonly claim: string
+  readonly node: string
+  readonly nodeId: string
+  readonly path: string
+  /** The last off-site backup of the later data. */
+  readonly backup?: VolumeBackup | undefined
+}
+
+/** The outdated directories of the reachable nodes. */
+export interface OutdatedVolumes {
+  readonly items: readonly OutdatedVolume[]
+  /** Why an off-site target could not be read; empty if all could. */
+  readonly fault: string
 }
 
 /** What would happen to one volume. */
@@ -116,6 +138,7 @@ export type VolumeCommand =
       /** Passwords by repository, sealed to the target. */
       readonly passwords: Readonly<Record<string, string>>
     }
+  | { readonly kind: 'withdraw'; readonly nodeId: string; readonly path: string; readonly history: string }
   | { readonly kind: 'cancel'; readonly id: string }
   | { readonly kind: 'discard'; readonly node: string; readonly path: string }
 

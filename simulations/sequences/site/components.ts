@@ -29,7 +29,7 @@ import { installationsOf } from './images.ts'
 import { distributionOf, kubernetesOf } from './k3s.ts'
 import type { Machine } from './machine.ts'
 import { Host } from './network.ts'
-import { toolsOf } from './restic.ts'
+import { archives, toolsOf } from './restic.ts'
 
 const unsupported: SiteExchange = { serve: () => undefined, request: async () => 'unsupported' }
 const absent = (): Promise<never> => Promise.reject(new Error('a simulated machine cannot do that'))
@@ -114,15 +114,31 @@ export async function componentsOf(
     network,
     chunks: network,
     appExchange: network.apps,
-    appPorts: async () => ({
-      ...createAppPorts({ root, k3sPath: '', config }, {}),
-      ...appPortsOf(() => machine.appCluster, machine.pinnedImages, machine.path(appPaths.stick)),
-    }),
-    volumeExchange: network.volumes,
+    async appPorts() {
+      const ports = appPortsOf(() => machine.appCluster, machine.pinnedImages, machine.path(appPaths.stick))
+      const write: typeof ports.ledger.write = async (record, ...rest) => {
+        const written = await ports.ledger.write(record, ...rest)
+        await shop?.during?.(record.step)
+        return written
+      }
+      return {
+        ...createAppPorts({ root, k3sPath: '', config }, {}),
+        ...ports,
+        ledger: { ...ports.ledger, write },
+      }
+    },
+    volumeExchange: {
+      serve: (respond) => network.volumes.serve(respond),
+      async request(to, bytes, signal) {
+        if (shop?.during && Buffer.from(bytes).includes('"kind":"offer"')) await shop.during('copying')
+        return network.volumes.request(to, bytes, signal)
+      },
+    },
     openVolumes:
       shop &&
       (async () => ({
         ...createVolumePorts({ root, backup: config.backup, seed, hasSystemd: false }),
+        archives,
         tools: toolsOf(machine, shop),
         objects: new VolumeObjects({ ask: (_, request) => shop.ask(request), askAsNode: absent }),
       })),

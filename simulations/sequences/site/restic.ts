@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import type { OpenRepository, VolumeTools } from '../../../src/core/model/volumes.ts'
+import { buffer } from 'node:stream/consumers'
+import type { OpenRepository, VolumeArchives, VolumeTools } from '../../../src/core/model/volumes.ts'
 import { sha256 } from '../../../src/system/sha256.ts'
+import { requireSpace } from '../sandbox/files.ts'
 import { sleep } from '../sandbox/time.ts'
 import type { Machine } from './machine.ts'
 import type { Shop } from './shop.ts'
 
 function write(path: string, text: string): void {
+  requireSpace(path)
   mkdirSync(dirname(path), { recursive: true })
   writeFileSync(path, text)
 }
@@ -31,25 +34,34 @@ function open({ path, password }: OpenRepository, snapshot: string): { name: str
 /** A slow restic for volumes of one file, with the real one's layout. */
 export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
   const nothing = async (): Promise<void> => undefined
-  const step = (): Promise<void> => {
+  const step = async (): Promise<void> => {
     shop.onStep()
+    await shop.during?.(shop.isFrozen ? 'frozen' : 'reading')
     return sleep(shop.stepMs)
   }
   return {
     create: async ({ path, password }) => write(join(path, 'config'), sha256(password)),
     async snapshot(jobs, { pause }) {
       const taken = []
+      const resting = (): string =>
+        jobs
+          .map(({ directory, mustRest }) => mustRest && readFileSync(join(directory, 'rows'), 'utf8'))
+          .join()
+      const before = resting()
       if (pause) shop.isFrozen = true
-      for (const { repository, directory } of jobs) {
-        const pack = add(repository, 'data/00', readFileSync(join(directory, 'rows'), 'utf8'))
-        await step()
-        taken.push({
-          id: add(repository, 'snapshots', `${basename(directory)} ${pack} ${Date.now()}`),
-          bytes: 1,
-        })
+      try {
+        for (const { repository, directory } of jobs) {
+          const pack = add(repository, 'data/00', readFileSync(join(directory, 'rows'), 'utf8'))
+          await step()
+          taken.push({
+            id: add(repository, 'snapshots', `${basename(directory)} ${pack} ${Date.now()}`),
+            bytes: 1,
+          })
+        }
+      } finally {
+        if (pause) shop.isFrozen = false
       }
-      if (pause) shop.isFrozen = false
-      return taken
+      return resting() === before ? taken : 'changed'
     },
     async restore(repository, { snapshot, target }) {
       const { name, rows } = open(repository, snapshot)
@@ -75,4 +87,16 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
     exec: nothing,
     thaw: nothing,
   }
+}
+
+/** tar, for a move from a full disk. */
+export const archives: VolumeArchives = {
+  check: async () => undefined,
+  async *pack(directory) {
+    yield Buffer.from(`${basename(directory)} ${readFileSync(join(directory, 'rows'), 'utf8')}`)
+  },
+  async unpack(parts, target) {
+    const [name = '', rows = ''] = (await buffer(parts)).toString().split(' ')
+    write(join(target, name, 'rows'), rows)
+  },
 }

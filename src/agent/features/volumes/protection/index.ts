@@ -1,10 +1,14 @@
+import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import type { OperationItem, VolumeItem } from '../../../../api/site-resources.ts'
 import type {
+  OutdatedVolumes,
+  SignedVolumeCommand,
   VolumeBackup,
   VolumeCheck,
   VolumeCheckRequest,
   VolumeHolding,
+  VolumeSearch,
   VolumeSelection,
 } from '../../../../api/volume-resources.ts'
 import { volumeDefaults } from '../../../../config/backup.ts'
@@ -13,6 +17,8 @@ import type { Hash, NodeId } from '../../../../core/model/ids.ts'
 import type { LocalVolume } from '../../../../core/model/volumes.ts'
 import { listed } from '../../../../core/status/phrases.ts'
 import { usage } from '../../../../errors/index.ts'
+import { exists } from '../../../../system/files.ts'
+import { JsonCache } from '../../../../system/json-cache.ts'
 import { sha256InPool } from '../../../../system/sha256.ts'
 import { within } from '../../../../system/time.ts'
 import { type Controller, Wakeup } from '../../../runtime/controller.ts'
@@ -27,10 +33,13 @@ import { Journal } from './journal.ts'
 import { localSteps } from './local-steps.ts'
 import { type Messages, type Report, schemas, selectionSchema } from './messages.ts'
 import { Operations } from './operations.ts'
+import { Orders } from './orders.ts'
+import { findOutdated, withdrawalIn } from './outdated.ts'
 import type { Inventory, Parts } from './parts.ts'
 import { Peers, type Responders } from './peers.ts'
 import { Precedence } from './precedence.ts'
 import { presentVolumes } from './present.ts'
+import { withdrawnFault } from './provenance.ts'
 import { hashOf, lostPacksMax, readFileList } from './repository.ts'
 import { Schedule } from './schedule.ts'
 import { RepositoryStore } from './store.ts'
@@ -72,6 +81,7 @@ export async function startProtection(
     inventory,
     peers,
     directories,
+    lastOrders: new JsonCache(join(context.root, context.config.stateDirectory, 'volume-orders.json')),
     locks: new Locks(),
     precedence: new Precedence(context.time),
   })
@@ -88,6 +98,7 @@ export class Protection {
   readonly #surveyor: Surveyor
   readonly #schedule: Schedule
   readonly #holdings: Holdings
+  #departure: Departure | undefined
   #sizes: ReadonlyMap<string, { readonly bytes: number; readonly at: number }> = new Map()
 
   constructor(parts: Parts) {
@@ -95,7 +106,7 @@ export class Protection {
     const copies = (this.#copies = new Copies(parts))
     const surveyor = (this.#surveyor = new Surveyor(parts))
     this.#holdings = new Holdings(parts)
-    const taker = new Taker(parts, copies)
+    const taker = new Taker(parts, copies, new Orders(parts, surveyor))
     const schedule = (this.#schedule = new Schedule({ ...parts, taker, copies, surveyor }))
     const operations = new Operations(parts, surveyor)
     const none = (): null => null
@@ -137,7 +148,7 @@ export class Protection {
       loop('volume-survey', 20_000, async () => {
         peers.abortAbandoned()
         await store.tick()
-        await this.#holdings.note(await surveyor.take())
+        this.#holdings.note(await surveyor.take())
       }),
       loop('volume-backups', 10_000, async () => {
         if (await schedule.takeDue(work)) for (const { wakeup } of copiers) wakeup?.wake()
@@ -161,11 +172,16 @@ export class Protection {
     return this.#copies.readChunk(chunk)
   }
 
+  get isAlone(): boolean {
+    const { peers, targets } = this.#parts
+    return peers.all.length === 1 && targets().length === 0
+  }
+
   /** By the last survey. */
   present(items: readonly VolumeItem[]): readonly VolumeItem[] {
-    const { inventory, time, peers, targets } = this.#parts
+    const { inventory, time } = this.#parts
     const survey = this.#surveyor.last
-    const isAlone = peers.all.length === 1 && targets().length === 0
+    const { isAlone } = this
     return survey
       ? presentVolumes(items, { survey, volumes: inventory.known ?? [], now: time.wallMs() / 1_000, isAlone })
       : items
@@ -248,6 +264,20 @@ export class Protection {
     })
   }
 
+  async outdated(search: VolumeSearch, work: Work): Promise<OutdatedVolumes> {
+    const { credentials } = schemas.verify[0].safeParse({ ...search, volume: '' }).data ?? malformed()
+    return findOutdated(this.#parts, await this.#surveyor.take(patientAttempts), credentials, work)
+  }
+
+  /** A withdrawal goes to the node of its directory, because no server may be left. */
+  command(body: SignedVolumeCommand, work: Work): Promise<null> {
+    const signed = schemas.command[0].safeParse(body).data ?? malformed()
+    const node = withdrawalIn(signed.text)?.nodeId
+    return node === undefined
+      ? this.askServer('command', signed, work)
+      : this.#parts.peers.ask(node, 'command', signed, work, 30_000)
+  }
+
   /** Asks this node if it is a server, or else another. If that one dies, it asks the next. */
   async askServer<K extends 'propose' | 'command' | 'follow' | 'evacuate'>(
     kind: K,
@@ -278,12 +308,13 @@ export class Protection {
   async holdings(): Promise<readonly VolumeHolding[]> {
     const { inventory, time } = this.#parts
     const [survey] = await Promise.all([this.#surveyor.take(), within(time, listMsMax, inventory.current())])
-    return this.#holdings.list(survey)
+    return this.#holdings.list(survey, this.#departure?.ephemeral)
   }
 
-  departure(drainMs: number): Evacuator {
+  departure(drainMs: number, mustMove: (claim: string) => boolean): Evacuator {
     const departure = new Departure({
       ...this.#parts,
+      mustMove,
       evacuate: (claim, work) => this.askServer('evacuate', { claim, drainMs }, work),
       backUp: async ({ claim, node, path }, work) => {
         const taken = await this.backUp({ claims: [claim] }, work)
@@ -291,11 +322,12 @@ export class Protection {
           throw failure(this.#schedule.faultOf(path)?.detail ?? 'no other node has a copy')
       },
     })
+    this.#departure = departure
     return {
       move: (work) => departure.move(work),
       finish: async (work) => {
         const warnings = await departure.finish(work)
-        await this.#holdings.note(await this.#surveyor.take(patientAttempts))
+        this.#holdings.note(await this.#surveyor.take(patientAttempts))
         return warnings
       },
     }
@@ -341,7 +373,10 @@ export class Protection {
         ({ spare }) => spare < 0,
         () => false,
       ),
-      fault: this.#schedule.faultOf(path),
+      fault:
+        stage === 'aside' && (await exists(directories.onDisk('withdrawn', path)))
+          ? withdrawnFault
+          : this.#schedule.faultOf(path),
     }))
     return {
       directories: await Promise.all(found),
