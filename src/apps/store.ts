@@ -89,7 +89,9 @@ export class AppStore {
 
   async addMeta(bytes: Uint8Array): Promise<Hash> {
     const id = sha256(bytes)
-    await writeDurably(join(this.#directory, 'meta', id), bytes, 0o600)
+    await writeDurably(join(this.#directory, 'meta', id), bytes, 0o600).catch(async (error: unknown) => {
+      throw isCode(error, 'ENOSPC') ? await this.#full(bytes.length) : error
+    })
     this.#meta.add(id)
     return id
   }

@@ -142,9 +142,7 @@ async function type({ site }: Owner, { line, on }: Typed): Promise<Output> {
   if (line.startsWith('volume restore')) acceptLastBackup(site, site.trusted)
   if (line.startsWith('volume discard')) site.shop!.discarded.add('db')
   const output = await runCommand(site, on, line, undefined, patienceMs)
-  // An upload to a full disk is still reported as a bug.
-  const isExcused = line.startsWith('app apply') && output.stderr.includes('no space left')
-  demand(isExcused || !output.stderr.includes('ERR_INTERNAL'), 'no crash', output.stderr)
+  demand(!output.stderr.includes('ERR_INTERNAL'), 'no crash', output.stderr)
   checkNothingErased(site)
   return output
 }
