@@ -230,6 +230,12 @@ it("backs up beside the previous node's repository, and drops that only for lack
   expect(existsSync(path)).toBe(false)
 })
 
+it.each(['draft', 'final'] as const)('begins no %s of a move without room for a pack', async (purpose) => {
+  const { take, store } = await newMachine()
+  vi.spyOn(store, 'room').mockResolvedValue(15e6)
+  await expect(take(purpose)).rejects.toThrow('no room')
+})
+
 it('changes the password once after any ban', async () => {
   const { take, peers, store } = await withCheckDue()
   Object.assign(peers, { banned: ['thief'] })

@@ -19,6 +19,11 @@ import { Passes, type Purpose, writebackSeconds } from './passes.ts'
 import { isLostFile, type Repository } from './repository.ts'
 
 const roomCheckMs = 1_000
+/**
+ * restic retries a pack that does not fit for 15 minutes, and removes it in between, so the disk never looks full. A move
+ * has another way, and takes it unless there is room for the packs in flight.
+ */
+const marginBytes = { routine: 0, urgent: 50e6 }
 
 /** Writes this node's own repositories. In a volume, it changes only access times. Callers hold the locks of the volumes. */
 export class Taker {
@@ -78,7 +83,7 @@ export class Taker {
     work.report(`backing up ${volumes.map(({ claim }) => claim).join(', ')}`)
     await this.#caughtUp
     for (const { name } of volumes) await store.replaceOthers(name, this.current(name)?.id)
-    await store.reserve(0, need)
+    await store.reserve(marginBytes[need], need)
     for (const volume of volumes) {
       const directory = directories.onDisk(purpose === 'final' ? 'held' : 'live', volume.path)
       if (!(await exists(directory))) throw failure(`the data of ${volume.claim} is not on this disk`)
@@ -94,7 +99,7 @@ export class Taker {
     }
     const checkRoom = async (): Promise<void> => {
       for (const repository of repositories) await repository.present()
-      await store.reserve(0, need)
+      await store.reserve(marginBytes[need], need)
     }
     try {
       const pass = await watched({ time, everyMs: roomCheckMs, signal: work.signal }, checkRoom, (signal) =>
