@@ -194,7 +194,7 @@ export interface EtcdAlarm {
   readonly memberId: string
 }
 
-/** A part of a running k3s that accepts requests and answers none. `k3s`: the whole process. */
+/** A part of a running k3s that accepts requests and answers none. `k3s` stands for all of it. */
 export type HungPart = 'k3s' | 'etcd' | 'api' | 'kubelet' | 'containerd' | 'disk'
 
 /** What the machine and the local k3s look like now. */
