@@ -184,6 +184,8 @@ export const cases: readonly Sequence[] = [
     { run: 'volume move, with another command', choices: { ...noFlags, phase: 'stop', other: 'upgrade' } },
   ),
   fixed('volume-survivor-has-old-data', { nodes: 2, hasShop: true }, 'the survivor has missed a move'),
+  fixed('volume-absent-node-has-old-data', { nodes: 2, hasShop: true }, 'a node returns with old data'),
+  fixed('volume-heal-keeps-this-side', { nodes: 2, hasShop: true }, 'both sides have a volume'),
   overlapping('volume-reset-erases-what-a-restore-replaced', ['volume restore', 'copy', 'reset']),
   overlapping('volume-order-is-lost', ['volume backup', 'frozen', 'volume verify'], {
     clock: 'was ahead',

@@ -20,6 +20,16 @@ function mutant(
 }
 
 export const mutants: readonly Mutant[] = [
+  mutant('volume-absent-node-has-old-data', 'data', [
+    'agent/features/volumes/start-guard',
+    'checked !== history',
+    'false',
+  ]),
+  mutant('volume-heal-keeps-this-side', 'way back', [
+    'client/recovery/volumes',
+    'volumes.length === 0',
+    'true',
+  ]),
   mutant('config-apply-resumes-a-paused-image', 'isPaused', [
     'client/rollout/requests',
     'isRepeated || joinsRollout(current, kind)',

@@ -97,10 +97,15 @@ export function backupsOn({ components }: Machine): readonly StoredBackup[] {
   return components.backupFiles.store.all.filter(({ isImported }) => !isImported)
 }
 
-/** The last backup of an epoch that these nodes hold. */
-export function lastBackup(nodes: readonly Machine[], history: string): StoredBackup | undefined {
+/** The last backup of an epoch that these nodes hold. A banned server's is not copied any further. */
+export function lastBackup(
+  nodes: readonly Machine[],
+  history: string,
+  banned: readonly string[] = [],
+): StoredBackup | undefined {
   const held = nodes
     .flatMap(backupsOn)
+    .filter(({ manifest }) => !banned.includes(manifest.signer))
     .filter(({ manifest }) => !manifest.isPinned && historyOf(manifest) === history)
   const lastAt = Math.max(...held.map(({ manifest }) => manifest.takenAt))
   // Servers that start together may each take one.
@@ -109,7 +114,7 @@ export function lastBackup(nodes: readonly Machine[], history: string): StoredBa
 
 /** The last backup is on four nodes, or on all, and exactly the valid keys open it. */
 export function checkLastBackup({ keyFiles }: Owner, nodes: readonly Machine[], found: Beliefs): void {
-  const last = lastBackup(nodes, found.history)
+  const last = lastBackup(nodes, found.history, found.banned)
   if (last === undefined) {
     const isStarting = nodes.some(({ uptimeMs }) => uptimeMs < 40_000)
     return demand(isStarting, 'backed up', 'this epoch has no backup')

@@ -18,7 +18,7 @@ import type {
 import { parseOperatorKey, runProgram, unwrapFileKey, wrapFileKey } from '../components/backup-reading.ts'
 import { signRequest } from '../components/keys.ts'
 import { lastBackup, repositoryFile } from '../core/backups/volume-choice.ts'
-import { directoryPattern, nowhere } from '../core/model/volumes.ts'
+import { directoryOf, directoryPattern, nowhere } from '../core/model/volumes.ts'
 import { bytesText, formatAge } from '../core/status/phrases.ts'
 import { hasCode, messageOf, MusterError, usage } from '../errors/index.ts'
 import { exists } from '../system/files.ts'
@@ -170,9 +170,14 @@ export async function recoverVolumes(
     ...lost,
     ...list.items.flatMap(({ node, state }) => (state === 'stranded' ? node : [])),
   ])
-  const requireLoss = ({ backup, signer, from, isForced }: VolumeChange): void => {
+  const requireLoss = ({ claim, backup, signer, from, isForced }: VolumeChange): void => {
     // The volume may have moved since the backup of etcd.
-    const silent = isForced ? from : signer?.state === 'unreachable' && backup?.node
+    const named = list.items.find(
+      (one) => one.claim === claim && one.node === from && one.state !== 'set-aside',
+    )
+    const hasMoved =
+      named && backup && directoryOf(backup.directory).generation > directoryOf(named.path).generation
+    const silent = isForced && !hasMoved ? from : signer?.state === 'unreachable' && backup?.node
     if (backup && silent && !gone.has(silent)) throw new Error(`${silent} is unreachable, and may return.`)
   }
   for (const { claim, state, protection } of list.items) {
@@ -312,7 +317,7 @@ export function resultText({ node, changes }: VolumeResult): string {
   return changes
     .map(
       ({ claim, takenAt, isEarlier }) =>
-        `${claim} is on ${node}, with ${takenAt === undefined ? (isEarlier ? 'the data that was set aside there' : 'all its data') : `its data as of ${dateText(takenAt)}`}.`,
+        `${claim} is on ${node}, with ${takenAt === undefined ? (isEarlier ? 'the data that was kept there' : 'all its data') : `its data as of ${dateText(takenAt)}`}.`,
     )
     .join('\n')
 }
@@ -336,7 +341,7 @@ async function review(session: Session, { changes, to, toId }: VolumeProposal): 
   const describe = ({ claim, backup, directory }: VolumeChange): string => {
     if (directory)
       return directory.isEarlier
-        ? `${claim} gets the data that ${to} has set aside (${directory.path}). Later writes are not in it.`
+        ? `${claim} gets the data that ${to} has kept (${directory.path}). Writes to a later copy are not in it.`
         : `${claim} gets what ${to} reports as its current data (${directory.path}). Go on only if the volume was there.`
     if (backup === undefined) return `${claim} moves with all its data.`
     const { takenAt, bytes, node } = backup

@@ -68,6 +68,8 @@ type VolumeFault =
   | 'a repository is damaged'
   | 'an hour passes'
   | 'the survivor has missed a move'
+  | 'a node returns with old data'
+  | 'both sides have a volume'
   | 'a reset meets a full disk'
   | 'a node that knows a password is banned'
 

@@ -7,7 +7,7 @@ import { Process, sleep } from '../sandbox/time.ts'
 import type { Machine } from '../site/machine.ts'
 import { claimsPath } from '../site/shop.ts'
 import { apps } from './apps.ts'
-import { dispensable, nodeThat, otherThan, switchOff, untilMissed } from './arrange.ts'
+import { dispensable, idsOf, nodeThat, otherThan, serversOf, switchOff, untilMissed } from './arrange.ts'
 import type { OperationName } from './names.ts'
 import { nodes } from './nodes.ts'
 import { settings } from './settings.ts'
@@ -49,9 +49,14 @@ export async function keepingData(
   const { cut, full, isRepeated } = owner.step
   // A node leaves even if no disk has room for its volumes.
   const mayStrand = losesMachine.includes(name) || (/^(leave$|reset)/.test(name) && full !== undefined)
-  const mayNeedHelp = /^(restore|recover)/.test(name) && Boolean(cut ?? full ?? isRepeated)
   if (mayStrand) await acceptLoss(owner)
+  const since = owner.site.story.length
   await operation(owner)
+  // No node confirms data that has had no backup yet, so only the owner can vouch for it.
+  const asksOwner = owner.site.story
+    .slice(since)
+    .some((line) => /warning: .*no other node confirms/.test(line))
+  const mayNeedHelp = /^(restore|recover)/.test(name) && (Boolean(cut ?? full ?? isRepeated) || asksOwner)
   for (const { claim } of mayStrand || mayNeedHelp ? shop.volumes : []) {
     const { node, path } = shop.volumes.find((volume) => volume.claim === claim)!
     if (!owner.nodes.some((each) => each.name === node && existsSync(each.path(path))))
@@ -292,6 +297,61 @@ export const volumeFaults = {
     await owner.must(`recover --lost ${lost[0]!.id} --yes ${owner.signed}`, old)
     await sleep(5_000)
     await owner.must(`${moving(owner)} --from-node ${to.id}`, old)
+  },
+
+  async 'a node returns with old data'(owner: Owner) {
+    const shop = owner.site.shop!
+    const old = await nodeThat(owner, ({ isServer }) => !isServer)
+    await owner.must(moving(owner, old), old)
+    await acceptLoss(owner)
+    await owner.run({ line: 'backup site.age', change: {} })
+    switchOff(owner, old)
+    const [survivor] = serversOf(owner) as [Machine]
+    await untilMissed(owner, survivor, [old])
+    const to = await nodeThat(owner, (node) => node !== survivor)
+    await owner.must(moving(owner, to), to)
+    await shopRuns(owner)
+    await sleep(1_000)
+    await acceptLoss(owner)
+    shop.during = async (step) => void (step === 'restoring' && (shop.during = undefined))
+    // Without its command, nothing but the node itself keeps the pod from the old data.
+    const restoring = owner.suffer(`restore site.age --yes ${owner.signed}`, survivor, {
+      cut: { of: 'writes', at: 3 },
+    })
+    await owner.until(() => demand(shop.during === undefined, 'finishes', 'etcd is not restored'))
+    await Promise.all([restoring, old.boot()])
+    await sleep(60_000)
+    demand(
+      shop.running === undefined,
+      'data',
+      'the command has brought the volume back, so this shows nothing',
+    )
+    await bringBack(owner, 'shop/db')
+  },
+
+  async 'both sides have a volume'(owner: Owner) {
+    const shop = owner.site.shop!
+    const lone = await nodeThat(owner, ({ isServer }) => !isServer)
+    const [home, others] = [await shopRuns(owner), owner.nodes.filter((node) => node !== lone)]
+    await owner.run({ line: 'backup site.age', change: {} })
+    await acceptLoss(owner)
+    await sleep(5_000)
+    const { objects, last, running } = shop
+    Object.assign(shop, { onlyFor: lone, running: undefined })
+    owner.site.lan.isolate(lone.index)
+    await untilMissed(owner, lone, others)
+    await owner.must(`recover --lost ${idsOf(others).join()} --yes ${owner.signed}`, lone)
+    await acceptLoss(owner)
+    await sleep(12_000)
+    Object.assign(shop, { objects, last, running, onlyFor: undefined, accepted: undefined })
+    owner.site.lan.isolate(undefined)
+    await sleep(10_000)
+    await owner.must(`heal --keep ${home.id} --drop ${lone.id} --yes ${owner.signed}`, home)
+    await sleep(90_000)
+    demand((await shopRuns(owner)) === home, 'data', 'the volume has left the side that was kept')
+    demand((await setAside(owner)).includes(lone.name), 'way back', "the other side's data is not set aside")
+    await acceptLoss(owner)
+    await owner.must(`volume restore shop/db shop/log --yes ${owner.signed}`, lone)
   },
 
   async 'power cut at every step of a move'(owner: Owner) {

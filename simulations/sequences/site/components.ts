@@ -140,7 +140,7 @@ export async function componentsOf(
         ...createVolumePorts({ root, backup: config.backup, seed, hasSystemd: false }),
         archives,
         tools: toolsOf(machine, shop),
-        objects: new VolumeObjects({ ask: (_, request) => shop.ask(request), askAsNode: absent }),
+        objects: new VolumeObjects({ ask: (_, request) => shop.ask(request, machine), askAsNode: absent }),
       })),
     operators: { serveOperators: (gate) => void (machine.operatorGate = gate) },
     overlay,

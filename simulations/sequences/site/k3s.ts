@@ -45,6 +45,8 @@ export function distributionOf(machine: Machine, backups: () => Backups): Distri
               objects: Reflect.get(machine.unpacked, 'objects') as unknown,
               running: undefined,
             })
+          for (const other of site.shop?.onlyFor ? [] : site.machines)
+            if (k3s.placeOf(other.index).files !== '') site.shop?.behind.set(other, 'has old data')
         }
         await site.shop?.during?.('restoring')
         await sleep(restoreMs)
@@ -54,6 +56,10 @@ export function distributionOf(machine: Machine, backups: () => Backups): Distri
         k3s.run(index, { kind: 'stop' })
         await putAside(step.sealAs)
       }
+      const behind = site.shop?.behind
+      if ((step.kind === 'clear' || step.kind === 'restore') && behind?.has(machine))
+        behind.set(machine, 'is cleared')
+      if (step.kind === 'start' && behind?.get(machine) === 'is cleared') behind.delete(machine)
       if (step.kind === 'start' && step.role !== 'agent' && !machine.manifest.isWithheld)
         site.appliedManifests.push(machine.manifest.checksum)
       return k3s.run(index, step)
@@ -110,7 +116,7 @@ export function kubernetesOf(machine: Machine): Kubernetes {
     },
     names: { onNode: nothing, inPods: nothing },
     volumes: shop
-      ? new Volumes(layoutUnder(machine.name), { ask: (_, request) => shop.ask(request) })
+      ? new Volumes(layoutUnder(machine.name), { ask: (_, request) => shop.ask(request, machine) })
       : {
           list: async () => [],
           others: async () => [],

@@ -16,7 +16,7 @@ const claims = ['db', 'log']
 
 /**
  * A pod that writes a rising number to two volumes, and the Kubernetes objects around it. Whenever it starts, it demands
- * the last number in both. All servers share the objects, so a split site is not modelled.
+ * the last number in both. All servers share the objects, so only one side of a split site is modelled.
  */
 export class Shop {
   /** By path. */
@@ -28,6 +28,8 @@ export class Shop {
   accepted: readonly [from: number, to: number] | undefined
   running: { readonly on: Machine; readonly volumes: readonly LocalVolume[] } | undefined
   isFrozen = false
+  /** In a split site, the one machine whose API the objects stand for. */
+  onlyFor: Machine | undefined
   /** How long restic takes for one volume. */
   stepMs = 500
   /** Called before and after each step of a backup or a move. */
@@ -38,6 +40,8 @@ export class Shop {
   readonly replaced: number[] = []
   /** The claims whose replaced data the owner has given up by name. */
   readonly discarded = new Set<string>()
+  /** Since etcd was restored, these have not started k3s anew, so no kubelet of theirs knows its objects. */
+  readonly behind = new Map<Machine, 'has old data' | 'is cleared'>()
   readonly #site: Site
   #serial = 0
 
@@ -75,9 +79,12 @@ export class Shop {
     for (;;) await sleep(400).then(() => this.#tick())
   }
 
-  async ask({ path: url, method = 'GET', body = {} }: KubeRequest): Promise<KubeAnswer | undefined> {
+  async ask(
+    { path: url, method = 'GET', body = {} }: KubeRequest,
+    from: Machine,
+  ): Promise<KubeAnswer | undefined> {
     await sleep(5)
-    if (this.#site.clusterCount === 0) return undefined
+    if (this.#site.clusterCount === 0 || from !== (this.onlyFor ?? from)) return undefined
     const [path = '', query] = url.split('?')
     if (query === 'dryRun=All') return { status: 201, body }
     if (method !== 'GET') {
@@ -123,10 +130,14 @@ export class Shop {
     return 201
   }
 
+  get #nodes(): readonly Machine[] {
+    return this.onlyFor ? [this.onlyFor] : this.#site.running
+  }
+
   #list(path: string): readonly PersistentVolume[] {
     const status = { conditions: [{ type: 'Ready', status: 'True' }] }
     if (path.endsWith('nodes'))
-      return this.#site.running.map(({ name }) => ({ metadata: { name }, spec: {}, status }))
+      return this.#nodes.map(({ name }) => ({ metadata: { name }, spec: {}, status }))
     return Object.entries(this.objects).flatMap(([key, one]) =>
       basename(dirname(key)) === basename(path) ? one : [],
     )
@@ -141,7 +152,7 @@ export class Shop {
     const pod = this.objects[podPath]
     const { nodeName } = (pod?.spec ?? {}) as { nodeName?: string }
     const volumes = this.volumes.filter(({ claim }) => claims.includes(basename(claim)))
-    const on = this.#site.running.find(
+    const on = this.#nodes.find(
       ({ name }) => volumes.filter(({ node }) => node === name).length === claims.length,
     )
     if (pod === undefined) {
@@ -154,12 +165,13 @@ export class Shop {
     } else if (pod.metadata.deletionTimestamp !== undefined) {
       if (
         Date.now() - Number(pod.metadata.deletionTimestamp) > 2_000 &&
-        this.#site.running.some(({ name }) => name === nodeName)
+        this.#nodes.some(({ name }) => name === nodeName)
       )
         delete this.objects[podPath]
     } else if (
       !this.running &&
       on?.hasBooted &&
+      !this.behind.has(on) &&
       on.name === nodeName &&
       volumes.every(({ path }) => existsSync(on.path(path)))
     )

@@ -13,7 +13,6 @@ import { recoverVolumes } from '../volume-data.ts'
 import { waitFor } from '../wait.ts'
 import { checkFit, mayHaveReplacedKeys } from './fit.ts'
 import { type Submitted, submitIntent } from './intent.ts'
-import { describeOutdated, findOutdated, noneOutdated, withdrawOutdated } from './outdated.ts'
 import { type Intent, review } from './review.ts'
 import { noRevocations, revocationsOf } from './revocations.ts'
 import {
@@ -33,6 +32,7 @@ import {
 } from './site.ts'
 import { firstServerOf, newestSource } from './source.ts'
 import { follow } from './submit.ts'
+import { describeOutdated, findOutdated, noneOutdated, warnOfOutdated, withdrawOutdated } from './volumes.ts'
 
 // The three commands that begin a new epoch. Each checks everything, shows what it is going to do, and then signs.
 
@@ -150,7 +150,10 @@ export async function rekey(
   const intent = { ...chosen, revocations: { ...chosen.revocations, bans, rotatesToken: true } }
   await review(session, site, { ...intent, action: 'rekey' })
   const begun = await begin(session, site, intent)
-  return { ...(await followRestore(session, begun.site, options)), token: begun.token! }
+  const result = await followRestore(session, begun.site, options)
+  // Not beforehand, because a stolen node could claim later data of every volume.
+  await warnOfOutdated(session)
+  return { ...result, token: begun.token! }
 }
 
 /** The key has opened the backup, so it was removed since, or the cluster is a new one. */

@@ -9,6 +9,7 @@ import { describeOtherKeys, reviewText } from './review.ts'
 import { describeRevocations, noRevocations, revocationsOf } from './revocations.ts'
 import { hasVotersQuorum, matching, namesOf, readSite, refused } from './site.ts'
 import { follow } from './submit.ts'
+import { keepVolumes, volumesInUse, warnOfOutdated } from './volumes.ts'
 
 /** One cluster or epoch, and its nodes as far as they are known. */
 interface Side {
@@ -59,6 +60,7 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
     ({ nodeId }) => !isOurs(nodeId) && ![...banned, ...site.banned].includes(nodeId),
   )
   const nodes = newcomers.map(({ name, nodeId }) => namedNode(name, nodeId))
+  const volumes = await volumesInUse(session)
   const text = reviewText([
     ['Keeps', `${namesOf(keep.nodes)}, with their Kubernetes objects`],
     [
@@ -68,6 +70,10 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
     [
       'Then',
       'Those nodes stop their pods and join this side. Their volumes stay on disk, orphaned unless this side knows them.',
+    ],
+    volumes.length > 0 && [
+      'Volumes',
+      "This side's data stays current. Where the other side has restored a volume too, its pods restart, and the other data is set aside.",
     ],
     ...nodes.map(({ name, fingerprint }) => ['Admits', `${name} (${fingerprint})`] as const),
     ...describeRevocations(site, revocations),
@@ -87,6 +93,12 @@ export async function heal(session: Session, options: HealOptions): Promise<Heal
     return left.length === 0 ? undefined : `waiting for ${namesOf(left)} to join this side`
   }
   await follow(session, missing, options)
+  await keepVolumes(
+    session,
+    volumes,
+    drop.nodes.map(({ nodeId }) => nodeId),
+  )
+  await warnOfOutdated(session)
   return { nodes: drop.nodes.map(({ name }) => name).toSorted() }
 }
 

@@ -57,7 +57,7 @@ it.each([
 
 it.each([
   ['reports as its current data', { directory: { path: pathOf(9), isEarlier: false } }],
-  ['has set aside', { directory: { path: pathOf(0), isEarlier: true } }],
+  ['Writes to a later copy', { directory: { path: pathOf(0), isEarlier: true } }],
   ['thief, which is banned', { backup, signer: { id: 'thief', state: 'banned' } }],
 ] as const)('a move asks first: %s', async (text, change) => {
   const { session } = await newSession({}, change)

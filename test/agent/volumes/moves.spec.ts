@@ -1,4 +1,5 @@
 // Proves which data a move or a restore takes, where it goes, and that a node that leaves is neither stuck nor silent.
+import { basename, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { expect, it, vi } from 'vitest'
 import type { KubeRequest } from '../../../src/adapters/k3s/kube-api.ts'
@@ -11,6 +12,7 @@ import {
 } from '../../../src/agent/features/volumes/protection/catalog.ts'
 import { Departure } from '../../../src/agent/features/volumes/protection/departure.ts'
 import type { Operation } from '../../../src/agent/features/volumes/protection/journal.ts'
+import { LaterData } from '../../../src/agent/features/volumes/protection/later-data.ts'
 import { Operations } from '../../../src/agent/features/volumes/protection/operations.ts'
 import { findOutdated } from '../../../src/agent/features/volumes/protection/outdated.ts'
 import { plan } from '../../../src/agent/features/volumes/protection/planner.ts'
@@ -26,6 +28,7 @@ import {
 import type { OperationItem } from '../../../src/api/site-resources.ts'
 import type { VolumeIntent } from '../../../src/api/volume-resources.ts'
 import { MusterError } from '../../../src/errors/index.ts'
+import { JsonCache } from '../../../src/system/json-cache.ts'
 import { silent } from '../../support/controllers.ts'
 import { boardOf, underWay } from '../../support/operations.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
@@ -36,6 +39,7 @@ import {
   directoryOn,
   name,
   newNode,
+  newRoot,
   pathOf,
   peersOf,
   volumeOn,
@@ -106,7 +110,9 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     get: (file: string) => Readable.from([Buffer.from(world.offsite[Number(file.split('/')[2])]!.signed)]),
   }
   const peers = peersOf(nodes, { banned: world.banned, ask: respond })
+  const memory = new JsonCache<readonly string[]>(join(newRoot(), 'later.json'))
   const parts = {
+    laterData: new LaterData(memory, () => volumes),
     ...work,
     self: server.id,
     crypto: server.crypto,
@@ -145,6 +151,12 @@ function newSite(...volumes: ReturnType<typeof volumeOn>[]) {
     propose,
     outdated: (hasKey: boolean) => findOutdated(parts, survey, hasKey ? credentials : undefined, work),
     peers,
+    /** What the server reports after its next start. */
+    later: async () => {
+      const laterData = new LaterData(memory, () => volumes)
+      await laterData.load()
+      return laterData.names
+    },
     operations,
     leave,
     operation: () => JSON.parse(world.journal) as Operation,
@@ -472,6 +484,34 @@ it("finds an outdated directory by another node's, or in a bucket that only the 
   survey.directories.push(directoryOn(b, 1))
   expect((await outdated(false)).items).toMatchObject([{ node: 'a' }])
 })
+
+it('remembers what only the key of a command has read, for a node that returns afterwards', async () => {
+  const volume = { ...volumeOn(a) }
+  const { world, survey, peers, propose, outdated, later } = newSite(volume)
+  Object.assign(peers, { wasRestored: true })
+  Object.assign(world, { isWriteOnly: true, offsite: [catalogOf(gone, 1, 5)] })
+  await expect(propose('recover')).rejects.toThrow('may be forged')
+  Object.assign(survey, { later: await later(), directories: [directoryOn(a, 0)] })
+  expect(survey).toMatchObject({ later: [basename(pathOf(1))] })
+  expect((await outdated(false)).items).toMatchObject([{ node: 'a' }])
+  volume.path = pathOf(2)
+  expect(await later()).toEqual([])
+})
+
+it.each([1, 2])(
+  "keeps a node's own data above another's of generation %i if the operator names it",
+  async (rival) => {
+    const { survey, propose } = newSite(volumeOn(a, 1))
+    survey.directories.push(directoryOn(a, 1))
+    const choice = { to: 'a', fromNode: a.id }
+    expect(await propose('move', choice)).toBeUndefined()
+    const path = pathOf(rival).replace(/0$/, 'f')
+    survey.directories.push({ ...directoryOn(b, rival), path, name: basename(path) })
+    expect((await propose('move', choice)).items).toMatchObject([
+      { earlier: pathOf(1), path: pathOf(rival + 1) },
+    ])
+  },
+)
 
 it("takes no withdrawal for a confirmation of one worker's later data", async () => {
   const { survey, propose } = newSite(volumeOn(a))

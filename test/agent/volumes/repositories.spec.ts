@@ -112,6 +112,7 @@ async function newMachine(volume = volumeOn(self, 1)) {
     store,
     directories,
     lastOrders: new JsonCache(join(root, 'orders.json')),
+    laterData: { names: [] },
     locks: new Locks(),
     precedence: new Precedence(time),
     peers: peersOf([self, other], {

@@ -291,7 +291,8 @@ export const eventCatalogue = {
     scope: 'node',
     level: 'warn',
     isLogged: true,
-    meaning: 'After a disaster, the off-site target has later data of a volume than its pods were using.',
+    meaning:
+      'After a disaster, a volume has later data than the directory that etcd names, so its pods wait.',
   },
   VolumeSetAside: {
     scope: 'node',

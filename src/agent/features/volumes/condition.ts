@@ -15,8 +15,8 @@ const faults = [
   {
     state: 'outdated',
     reason: 'VolumeDataMissing',
-    text: 'whose data has moved since the backup that etcd was restored from',
-    hint: 'Run `muster volume move CLAIM`.',
+    text: 'with later data than the cluster knows',
+    hint: 'Run `muster volume move CLAIM`. To go on with the data on that node instead, add `--from-node` with its id.',
   },
   {
     state: 'orphaned',

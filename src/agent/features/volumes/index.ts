@@ -6,9 +6,9 @@ import type { OperationItem, VolumeItem, VolumeList } from '../../../api/site-re
 import type { VolumeBackup, VolumeEvent } from '../../../api/volume-resources.ts'
 import { accessOf } from '../../../core/model/access.ts'
 import { levelOf } from '../../../core/model/level.ts'
-import { type LocalVolume, storeDirectory } from '../../../core/model/volumes.ts'
+import { defaultStorage, type LocalVolume, storeDirectory } from '../../../core/model/volumes.ts'
 import { MusterError } from '../../../errors/index.ts'
-import { exists } from '../../../system/files.ts'
+import { exists, namesIn } from '../../../system/files.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
 import { within } from '../../../system/time.ts'
 import { notYet, streamLines } from '../../api/respond.ts'
@@ -17,6 +17,7 @@ import { volumesAvailable, volumesProtected } from './condition.ts'
 import { VolumeInventory } from './inventory.ts'
 import type { Protection } from './protection/index.ts'
 import type { Parts } from './protection/parts.ts'
+import { StartGuard } from './start-guard.ts'
 import { type Evacuator, failure, type Fault, faultOf, type Work } from './work.ts'
 
 /** Clusters that were bootstrapped at this level back up their volumes by default. */
@@ -102,7 +103,23 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
     await inventory.reconcile()
     if (isUsed() || (!blockerOf(context) && (await exists(join(root, storeDirectory))))) await load()
   }
+  const guard = new StartGuard({
+    ...context,
+    setOutdatedAside: async () => {
+      // The cached list names the directories of other storage classes.
+      await within(time, listMsMax, inventory.reconcile()).catch(() => undefined)
+      const names = await namesIn(join(root, defaultStorage)).catch(() => [])
+      if (blockerOf(context) || (!isUsed() && names.length === 0)) return
+      // A damaged store of backups must not stand in the way of a recovery.
+      const protection = await load().catch((error: unknown) => {
+        logger.warn({ reason: 'Volumes' }, `cannot check for later data: ${faultOf(error).detail}`)
+      })
+      await protection?.setOutdatedAside({ signal: context.signal, report: () => undefined })
+    },
+  })
   return {
+    waiting: () => guard.waiting,
+    aroundK3s: (k3s) => guard.around(k3s),
     controllers: [
       {
         name: 'volumes',
@@ -168,13 +185,7 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
       'POST /v1/volumes/verify': (body, response) =>
         stream(response, (protection, work) => protection.verify(body, work)),
       'POST /v1/volumes/outdated': (body, response) =>
-        isUsed() || loading
-          ? stream(response, (protection, work) => protection.outdated(body, work))
-          : streamLines(
-              response,
-              time,
-              async (send) => void send({ kind: 'Done', result: { items: [], fault: '' } }),
-            ),
+        stream(response, (protection, work) => protection.outdated(body, work)),
       'POST /v1/volumes/proposal': (body, response) =>
         stream(response, (protection, work) => protection.askServer('propose', body, work)),
       'POST /v1/volumes/command': (body, response) =>

@@ -71,7 +71,7 @@ export async function candidatesOf(
     )
   )
     return { backups: provenOf(near, peers.banned), offsite: [], fault: '' }
-  const finding = findOffsite(parts, own ? namesOf(own) : [claim], credentials, signal)
+  const finding = searchOffsite(parts, own ? namesOf(own) : [claim], credentials, signal)
   const { copies = [], fault = 'it is not responding' } =
     (await (isOptional ? within(parts.time, offsiteMs, finding) : finding)) ?? {}
   const isOfSite = (name: string): boolean =>
@@ -81,6 +81,21 @@ export async function candidatesOf(
     ).length > 0
   const volume = named ?? chooseVolume(inTime(copies), own?.name, isOfSite)
   return { backups: provenOf(signedOf(copies, volume), peers.banned), offsite: copies, fault }
+}
+
+async function searchOffsite(
+  parts: Parts,
+  claims: readonly string[],
+  credentials: VolumeIntent['credentials'],
+  signal: AbortSignal,
+): ReturnType<typeof findOffsite> {
+  const { peers, laterData } = parts
+  const found = await findOffsite(parts, claims, credentials, signal)
+  if (credentials && peers.wasRestored)
+    await laterData.note(
+      found.copies.flatMap(({ catalog }) => (peers.banned.includes(catalog.owner) ? [] : catalog)),
+    )
+  return found
 }
 
 type Named = Pick<LocalVolume, 'name' | 'claim' | 'path'>
@@ -97,7 +112,7 @@ export async function offsiteCopiesOf(
   credentials: VolumeIntent['credentials'],
   signal: AbortSignal,
 ): Promise<{ readonly copies: readonly Copy[]; readonly fault: string }> {
-  const finding = findOffsite(parts, namesOf(volume), credentials, signal)
+  const finding = searchOffsite(parts, namesOf(volume), credentials, signal)
   const { copies = [], fault = 'it is not responding' } =
     (await (credentials ? finding : within(parts.time, offsiteMs, finding))) ?? {}
   return { copies: copies.filter(({ catalog }) => catalog.volume === volume.name), fault }

@@ -30,11 +30,12 @@ import { Departure } from './departure.ts'
 import { Directories } from './directories.ts'
 import { Holdings } from './holdings.ts'
 import { Journal } from './journal.ts'
+import { LaterData } from './later-data.ts'
 import { localSteps } from './local-steps.ts'
 import { type Messages, type Report, schemas, selectionSchema } from './messages.ts'
 import { Operations } from './operations.ts'
 import { Orders } from './orders.ts'
-import { findOutdated, withdrawalIn } from './outdated.ts'
+import { findOutdated, withdrawalIn, withdrawOwn } from './outdated.ts'
 import type { Inventory, Parts } from './parts.ts'
 import { Peers, type Responders } from './peers.ts'
 import { Precedence } from './precedence.ts'
@@ -73,6 +74,9 @@ export async function startProtection(
     volumes: () => inventory.known,
   })
   await directories.removeClones()
+  const inState = (name: string): string => join(context.root, context.config.stateDirectory, name)
+  const laterData = new LaterData(new JsonCache(inState('volume-later.json')), () => inventory.known)
+  await laterData.load()
   const protection = new Protection({
     ...context,
     ...ports,
@@ -81,7 +85,8 @@ export async function startProtection(
     inventory,
     peers,
     directories,
-    lastOrders: new JsonCache(join(context.root, context.config.stateDirectory, 'volume-orders.json')),
+    lastOrders: new JsonCache(inState('volume-orders.json')),
+    laterData,
     locks: new Locks(),
     precedence: new Precedence(context.time),
   })
@@ -269,6 +274,10 @@ export class Protection {
     return findOutdated(this.#parts, await this.#surveyor.take(patientAttempts), credentials, work)
   }
 
+  setOutdatedAside(work: Work): Promise<void> {
+    return withdrawOwn(this.#parts, this.#surveyor, work)
+  }
+
   /** A withdrawal goes to the node of its directory, because no server may be left. */
   command(body: SignedVolumeCommand, work: Work): Promise<null> {
     const signed = schemas.command[0].safeParse(body).data ?? malformed()
@@ -364,7 +373,7 @@ export class Protection {
   }
 
   async #report(): Promise<Report> {
-    const { store, directories } = this.#parts
+    const { store, directories, laterData } = this.#parts
     const found = (await directories.list()).map(async ({ path, stage }) => ({
       path,
       stage,
@@ -380,6 +389,7 @@ export class Protection {
     }))
     return {
       directories: await Promise.all(found),
+      later: laterData.names,
       spareBytes: await store.room('urgent').catch(() => 0),
       repositories: store.all.flatMap((one) =>
         one.catalog

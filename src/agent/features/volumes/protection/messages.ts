@@ -24,6 +24,8 @@ export interface Report {
     readonly isFilling: boolean
     readonly fault?: Fault | undefined
   }[]
+  /** The names of directories that it knows of only from a bucket. 0.4.0 reports none. */
+  readonly later?: readonly string[] | undefined
   readonly repositories: readonly {
     readonly id: string
     readonly serial: number
@@ -141,6 +143,7 @@ const report = z.object({
       fault: faultSchema.optional(),
     }),
   ),
+  later: z.array(text).optional(),
   repositories: z
     .array(
       z.object({

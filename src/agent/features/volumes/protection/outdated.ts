@@ -7,10 +7,21 @@ import { failure, type Work } from '../work.ts'
 import { laterOffsite } from './candidates.ts'
 import { pathAt } from './directories.ts'
 import type { Parts } from './parts.ts'
-import { backupsOf, type FoundDirectory, lastGeneration, type Survey } from './survey.ts'
+import {
+  backupsOf,
+  type FoundDirectory,
+  lastGeneration,
+  patientAttempts,
+  type Survey,
+  type Surveyor,
+} from './survey.ts'
 
 // A restored etcd may name a directory that other data has replaced, and the kubelet would mount it at once. So such
-// directories are found and set aside beforehand. That needs no server, and an operator vouches for the evidence.
+// directories are found and set aside beforehand, which needs no server. Each node does that for itself, and an operator
+// adds what only their key can read.
+
+/** How long a node that has just booted waits for its links. */
+const linksMs = 15_000
 
 type Withdrawal = Extract<VolumeCommand, { kind: 'withdraw' }>
 
@@ -31,6 +42,7 @@ export async function findOutdated(
   survey: Survey,
   credentials: S3Credentials | undefined,
   { signal }: Work,
+  directories: readonly FoundDirectory[] = survey.directories,
 ): Promise<OutdatedVolumes> {
   let fault = ''
   const check = async (found: FoundDirectory): Promise<readonly OutdatedVolume[]> => {
@@ -43,17 +55,47 @@ export async function findOutdated(
     if (generation >= lastGeneration(all, name)) return []
     return [{ claim, node: peer.name, nodeId: peer.id, path, backup: lastBackup(backupsOf(offsite.copies)) }]
   }
-  const items = (await Promise.all(survey.directories.map(check))).flat()
+  const items = (await Promise.all(directories.map(check))).flat()
   return { items, fault }
 }
 
+/** Before this node starts k3s with another etcd. Throws only if a directory that is outdated stays in its place. */
+export async function withdrawOwn(parts: Parts, surveyor: Surveyor, work: Work): Promise<void> {
+  const { self, peers, directories, time, logger } = parts
+  const found = await directories.list().catch(() => [])
+  if (!found.some(({ stage }) => stage === 'live' || stage === 'held')) return
+  const giveUpAt = time.now() + linksMs
+  while (peers.all.some(({ isAwaited }) => isAwaited) && time.now() < giveUpAt && !work.signal.aborted)
+    await time.sleep(500, work.signal)
+  const survey = await surveyor.take(patientAttempts)
+  const own = survey.directories.filter(({ peer }) => peer.id === self)
+  const { items, fault } = await findOutdated(parts, survey, undefined, work, own)
+  // A check that was cut short must not count.
+  work.signal.throwIfAborted()
+  if (fault !== '') logger.info({ reason: 'Volumes' }, `cannot check for later data off-site: ${fault}`)
+  for (const { path, claim } of items) {
+    logger.warn(
+      { reason: 'VolumeOutdated' },
+      `keeping the pods of ${claim} from this node's data, because there is later data: see \`muster volume list\``,
+    )
+    await setAside(parts, path, work)
+  }
+}
+
 /** On the directory's node. The request is void once etcd has been restored. */
-export async function withdraw(parts: Parts, request: Withdrawal, { signal }: Work): Promise<void> {
-  const { self, peers, directories, locks, precedence, logger } = parts
-  const { nodeId, path, history } = request
-  const { volume, claim } = directoryOf(path)
-  if (nodeId !== self || history !== peers.history)
+export async function withdraw(
+  parts: Parts,
+  { nodeId, path, history }: Withdrawal,
+  work: Work,
+): Promise<void> {
+  if (nodeId !== parts.self || history !== parts.peers.history)
     throw failure('the cluster has changed since the request was signed', 'Run the command again.')
+  await setAside(parts, path, work)
+}
+
+async function setAside(parts: Parts, path: string, { signal }: Work): Promise<void> {
+  const { directories, locks, precedence, logger } = parts
+  const { volume, claim } = directoryOf(path)
   precedence.noteMove([volume])
   await locks.hold([volume], signal, async () => {
     for (const { path: own, stage } of await directories.list()) {

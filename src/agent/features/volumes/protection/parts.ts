@@ -7,6 +7,7 @@ import type { OperationBoard } from '../../../operations/board.ts'
 import type { Uses } from '../../../runtime/feature.ts'
 import type { Locks } from '../work.ts'
 import type { Directories } from './directories.ts'
+import type { LaterData } from './later-data.ts'
 import type { Peers } from './peers.ts'
 import type { Precedence } from './precedence.ts'
 import type { RepositoryStore } from './store.ts'
@@ -31,6 +32,7 @@ export interface Parts
   readonly precedence: Precedence
   /** The `order` of each volume's last backup here. It is in the agent's state, and so outlives the repositories. */
   readonly lastOrders: JsonCache<Readonly<Record<string, number>>>
+  readonly laterData: LaterData
   readonly board: OperationBoard
   readonly audit: Audit
 }

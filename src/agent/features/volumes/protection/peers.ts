@@ -38,6 +38,8 @@ export interface Peer {
   readonly isLeaving: boolean
   /** True for this node. */
   readonly isConnected: boolean
+  /** It is neither connected nor known to be off, as just after a boot. */
+  readonly isAwaited?: boolean
   readonly isReady: boolean
 }
 
@@ -78,6 +80,7 @@ export class Peers {
           isWitness: record !== undefined && isWitness(record),
           isLeaving: liveness === 'left',
           isConnected: connected.has(id) && liveness !== 'dead',
+          isAwaited: !connected.has(id) && liveness !== 'dead' && liveness !== 'left',
           isReady: record?.phase === 'k3s-ready' || record?.phase === 'k3s-outdated',
         }
       })

@@ -4,11 +4,10 @@ import { policyOf, sharingPods } from '../../../../core/backups/volume-policy.ts
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
 import { notYet } from '../../../api/respond.ts'
 import { failure, type Work } from '../work.ts'
-import { laterOffsite } from './candidates.ts'
-import { backupsIn } from './catalog.ts'
+import { laterOffsite, offsiteCopiesOf } from './candidates.ts'
 import type { Parts } from './parts.ts'
 import { type Evidence, isHandedOver, provenanceOf } from './provenance.ts'
-import { backupsOf, type Copy, type FoundDirectory, lastGeneration, type Survey } from './survey.ts'
+import { backupsOf, type FoundDirectory, lastGeneration, servedDirectories, type Survey } from './survey.ts'
 
 /** A claim that gets data. */
 export interface Subject {
@@ -19,12 +18,12 @@ export interface Subject {
   readonly volume: LocalVolume | undefined
   /** Its current data, if that is wanted and a reachable node has it. */
   readonly data: FoundDirectory | undefined
-  /** `data` is not current, but the last that is left. */
+  /** `data` is not the last: the operator has chosen it, or nothing else is left. */
   readonly isEarlier: boolean
 }
 
-export function isInPlace({ volume, data }: Subject): boolean {
-  return data?.stage === 'live' && data.path === volume?.path && data.peer.name === volume.node
+export function isInPlace({ volume, data, isEarlier }: Subject): boolean {
+  return !isEarlier && data?.stage === 'live' && data.path === volume?.path && data.peer.name === volume.node
 }
 
 export function hasBackupsOn({ volume }: Subject): boolean {
@@ -71,15 +70,15 @@ export async function subjectsOf(
     if (name !== undefined && !volume?.shape)
       throw failure(`${claim} is not a \`local\` volume of local-path`, 'Copy its data by hand.')
     const isReplaced = isRestore && intent.claims.includes(origin)
-    const found = volume && !isReplaced ? currentData(survey, volume) : undefined
+    const chosen =
+      volume && intent.action === 'move' ? await chosenData(parts, survey, volume, intent, work) : undefined
+    const found = volume && !isReplaced && !chosen ? currentData(survey, volume) : undefined
     const current =
       volume && found && !(await isOvertaken(parts, { ...volume, path: found.path }, intent, work))
         ? found
         : undefined
     const earlier =
-      volume && !current && intent.action === 'move'
-        ? earlierData(survey, volume, intent.fromNode)
-        : undefined
+      chosen ?? (volume && !current && intent.action === 'move' ? leftBehind(survey, volume) : undefined)
     const subject = { claim, origin, volume, data: current ?? earlier, isEarlier: earlier !== undefined }
     if (subject.data && !isInPlace(subject) && subject.data.peer.id !== intent.fromNode)
       requireGenuine(subject.data, { peers, survey, volume })
@@ -134,23 +133,41 @@ export function withdrawnData(
 }
 
 /**
- * What was withdrawn, if the operator names its node. Otherwise what the last move has left behind, for a volume without
- * backups. Any other has a backup of that.
+ * The directory that a volume names, if the operator names its node although other data is as late or later. A node that
+ * has written such data itself is named for that.
  */
-function earlierData(
+async function chosenData(
+  parts: Parts,
   survey: Survey,
   own: LocalVolume,
-  fromNode: string | undefined,
-): FoundDirectory | undefined {
-  const [{ directories, copies }, { name, annotations }] = [survey, own]
-  const withdrawn = withdrawnData(survey, own)
-  const hasLater = ({ catalog }: Copy): boolean =>
-    catalog.volume === name &&
-    catalog.owner === fromNode &&
-    backupsIn(catalog).some(
-      ({ directory }) => directoryOf(directory).generation > directoryOf(own.path).generation,
+  { fromNode, credentials }: VolumeIntent,
+  { signal }: Work,
+): Promise<FoundDirectory | undefined> {
+  const named = survey.directories.find(
+    ({ path, peer, stage }) =>
+      path === own.path &&
+      peer.name === own.node &&
+      peer.id === fromNode &&
+      stage !== 'staged' &&
+      stage !== 'trash',
+  )
+  if (named === undefined) return undefined
+  const copies = [...survey.copies, ...(await offsiteCopiesOf(parts, own, credentials, signal)).copies]
+  const hasRival = (some: Survey): boolean =>
+    servedDirectories(some, own.name).some(
+      ({ name, generation }) => name !== named.name && generation >= named.generation,
     )
-  if (withdrawn && withdrawn.peer.id === fromNode && !copies.some(hasLater)) return withdrawn
+  const hasOwnRival = hasRival({
+    nodes: [],
+    directories: survey.directories.filter(({ peer }) => peer.id === fromNode),
+    copies: copies.filter(({ catalog }) => catalog.owner === fromNode),
+  })
+  return !hasOwnRival && (named.stage === 'aside' || hasRival({ ...survey, copies })) ? named : undefined
+}
+
+/** What the last move has left behind, for a volume without backups. Any other has a backup of that. */
+function leftBehind(survey: Survey, own: LocalVolume): FoundDirectory | undefined {
+  const [{ directories, copies }, { name, annotations }] = [survey, own]
   const [last] = directories
     .filter(({ volume, stage }) => volume === name && (stage === 'held' || stage === 'aside'))
     .toSorted((a, b) => b.generation - a.generation)

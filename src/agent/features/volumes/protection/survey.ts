@@ -29,6 +29,8 @@ export interface Survey {
   readonly nodes: readonly (Peer & { readonly spareBytes: number })[]
   readonly directories: readonly FoundDirectory[]
   readonly copies: readonly Copy[]
+  /** As in a `Report`. Only a server's counts. */
+  readonly later?: readonly string[]
 }
 
 export class Surveyor {
@@ -55,6 +57,7 @@ export class Surveyor {
       nodes: all.flatMap(({ nodes }) => nodes),
       directories: all.flatMap(({ directories }) => directories),
       copies: all.flatMap(({ copies }) => copies),
+      later: all.flatMap(({ later = [] }) => later),
     }
     if (serial > this.#kept) [this.last, this.#kept] = [survey, serial]
     return survey
@@ -63,7 +66,12 @@ export class Surveyor {
   async #ask(peer: Peer): Promise<Survey> {
     const { peers, time, crypto, store } = this.#parts
     const work = { signal: timeout(time, surveyMs), report: () => undefined }
-    const { spareBytes, directories, repositories } = await peers.ask(peer.id, 'report', null, work)
+    const {
+      spareBytes,
+      directories,
+      repositories,
+      later = [],
+    } = await peers.ask(peer.id, 'report', null, work)
     // An owner can sign two catalogs with one serial, so one node's must not pass for another's.
     const before = this.last?.copies.filter(({ holder }) => holder === peer.id) ?? []
     const known = [...store.all, ...before].map(({ catalog }) => catalog)
@@ -78,6 +86,7 @@ export class Surveyor {
       nodes: [{ ...peer, spareBytes }],
       directories: directories.map((one) => ({ ...one, ...directoryOf(one.path), peer })),
       copies,
+      later: peer.isServer ? later : [],
     }
   }
 }
@@ -110,13 +119,14 @@ export function backupsOf(copies: readonly Copy[]): readonly VolumeBackup[] {
 
 /** The directories of a volume that pods may have written to, as disks and backups show. */
 export function servedDirectories(
-  { directories, copies }: Survey,
+  { directories, copies, later = [] }: Survey,
   volume: string,
 ): readonly VolumeDirectory[] {
   const saved = copies.flatMap(({ catalog }) => (catalog.volume === volume ? catalog.snapshots : []))
   return [
     ...directories.filter((one) => one.volume === volume && one.stage !== 'staged' && one.stage !== 'trash'),
     ...saved.map(({ directory }) => directoryOf(directory)),
+    ...later.map(directoryOf).filter((one) => one.volume === volume),
   ]
 }
 
