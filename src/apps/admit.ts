@@ -1,3 +1,4 @@
+import { isOperatorRequest } from '../core/model/crypto.ts'
 import type { Hash } from '../core/model/ids.ts'
 import { compareVersions } from '../core/model/version.ts'
 import { MusterError } from '../errors/index.ts'
@@ -64,13 +65,12 @@ function requested(
 ): AppRecord {
   const { name, serial, backsUp, action } = request
   if (request.networkId !== site.networkId) throw refused('it was made for another site')
-  const isGenuine = site.crypto.verifyOperator(
-    signer,
-    'muster/app-request/1',
-    request,
-    Buffer.from(signature, 'hex'),
+  if (
+    !isOperatorRequest(site, 'muster/app-request/1', request, {
+      signer,
+      signature: Buffer.from(signature, 'hex'),
+    })
   )
-  if (!isGenuine || !site.operators.includes(signer))
     throw refused('no operator key of this site has signed it')
   const known = site.records.find((each) => each.name === name)
   checkSerial(request, known, site)

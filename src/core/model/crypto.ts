@@ -43,3 +43,13 @@ export interface Crypto {
   /** Whether the operator's key (hex) made this signature. */
   verifyOperator(operatorKey: string, label: SigningLabel, value: object, signature: Signature): boolean
 }
+
+/** Whether one of a site's operator keys has signed a request that does not go through the plan. */
+export function isOperatorRequest(
+  site: { readonly operators: readonly string[]; readonly crypto: Pick<Crypto, 'verifyOperator'> },
+  label: SigningLabel,
+  request: object,
+  { signer, signature }: { readonly signer: string; readonly signature: Signature },
+): boolean {
+  return site.operators.includes(signer) && site.crypto.verifyOperator(signer, label, request, signature)
+}

@@ -1,11 +1,12 @@
 import type { AppPorts } from '../../../apps/ports.ts'
+import { Takeover } from '../../operations/takeover.ts'
 import { type Controller, type NextPass, Wakeup } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
 
 const renewMs = 4_000
 /** A holder that cannot renew stops its work after this long, plus one pause and two requests of 5 s. */
 const giveUpMs = 25_000
-/** Another server takes a Lease that it has seen unchanged for this long. No clocks are compared. */
+/** Another server takes a Lease that it has seen unchanged for this long. */
 const expiryMs = 45_000
 
 type LeaseInit = Pick<AppPorts, 'ledger'> & Uses<'self' | 'time' | 'signal'>
@@ -15,11 +16,12 @@ export class Lease implements Controller {
   readonly name = 'app-lease'
   readonly wakeup: Wakeup = new Wakeup()
   readonly #init: LeaseInit
+  readonly #takeover: Takeover
   #held: { readonly ending: AbortController; renewedAt: number } | undefined
-  #seen = { version: '', at: 0 }
 
   constructor(init: LeaseInit) {
     this.#init = init
+    this.#takeover = new Takeover(init.time, expiryMs)
   }
 
   get isHeld(): boolean {
@@ -31,8 +33,7 @@ export class Lease implements Controller {
     const { ledger, self, time, signal } = this.#init
     const { value: holder, version } = await ledger.readLease()
     const now = time.now()
-    if (version !== this.#seen.version) this.#seen = { version, at: now }
-    if (holder !== '' && holder !== self && now - this.#seen.at < expiryMs) return
+    if (!this.#takeover.isDue(version) && holder !== '' && holder !== self) return
     await ledger.writeLease(self, version)
     const { ending } = (this.#held = { ending: new AbortController(), renewedAt: now })
     this.wakeup.wake()

@@ -1,3 +1,4 @@
+import { isOperatorRequest } from '../../../core/model/crypto.ts'
 import { checkImage } from '../../../api/check-image.ts'
 import type { Pack } from '../../../apps/pack.ts'
 import { refused } from '../../../apps/release.ts'
@@ -25,7 +26,7 @@ export async function upgradeFromStick(
 ): Promise<string> {
   const { agent, view, token, time, crypto, signal } = init
   const signed = decodeSigned(head.image!.signed)
-  const { statement: request, signer, signature } = signed
+  const { statement: request } = signed
   if (request.kind !== 'rollout' || request.image === null) throw refused('it names no OS image')
   const { image } = request
   const title = `OS image ${image.version}`
@@ -34,10 +35,7 @@ export async function upgradeFromStick(
     const current = presentRollout(view(), token.operatorKey, time.wallMs() / 1_000)
     if (request.networkId !== current.networkId) throw refused(`${title} was made for another site`)
     if (current.generation < 0) notYet('There is no cluster yet.')
-    if (
-      !current.operators.includes(signer) ||
-      !crypto.verifyOperator(signer, 'muster/order/1', request, signature)
-    )
+    if (!isOperatorRequest({ operators: current.operators, crypto }, 'muster/order/1', request, signed))
       throw refused(`no operator key of this site has signed ${title}`)
     if (current.image?.id === image.id) return false
     if (request.serial <= current.serial) throw refused(`the site has a newer rollout than that of ${title}`)

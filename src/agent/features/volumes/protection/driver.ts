@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { nowhere } from '../../../../core/model/volumes.ts'
 import { hasCode } from '../../../../errors/index.ts'
+import { Takeover } from '../../../operations/takeover.ts'
 import { awaitTurn } from '../../../operations/turn.ts'
 import { failure, type Fault, faultOf, watched, type Work } from '../work.ts'
 import { requireCatalog } from './catalog.ts'
@@ -24,7 +25,7 @@ const overtaken = new Error('another server or a cancellation has changed the op
 export class Driver {
   readonly #parts: Parts
   readonly #journal: Journal
-  #seen = { mark: '', at: 0 }
+  readonly #takeover: Takeover
   #failing = { mark: '', at: 0 }
   /** The operation whose source has no room for a repository. A server that takes over finds that out again. */
   #direct = ''
@@ -32,18 +33,17 @@ export class Driver {
   constructor(parts: Parts, journal: Journal) {
     this.#parts = parts
     this.#journal = journal
+    this.#takeover = new Takeover(parts.time, takeOverMs)
   }
 
   /** Returns whether an operation is unfinished. Throws ERR_NOT_READY while the Kubernetes API is down. */
   async drive(): Promise<boolean> {
-    const { self, time } = this.#parts
+    const { self } = this.#parts
     let operation = await this.#journal.read()
     if (operation === undefined || operation.phase === 'done') return false
     try {
       if (operation.driver !== self) {
-        const mark = `${operation.id} ${operation.beat}`
-        if (mark !== this.#seen.mark) this.#seen = { mark, at: time.now() }
-        if (time.now() - this.#seen.at < takeOverMs) return true
+        if (!this.#takeover.isDue(`${operation.id} ${operation.beat}`)) return true
         operation = await this.#record(operation, { driver: self })
       }
       while (operation.phase !== 'done')

@@ -7,6 +7,7 @@ import type {
   VolumeProposal,
 } from '../../../../api/volume-resources.ts'
 import { wrapFileKey } from '../../../../components/volumes.ts'
+import { isOperatorRequest } from '../../../../core/model/crypto.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { parseJson } from '../../../../core/model/json.ts'
 import { directoryOf } from '../../../../core/model/volumes.ts'
@@ -84,9 +85,9 @@ export class Operations implements Controller {
 
   async command({ text, signer, signature }: SignedVolumeCommand, work: Work): Promise<void> {
     const { peers, crypto, audit } = this.#parts
+    const proof = { signer, signature: Buffer.from(signature, 'hex') }
     if (
-      !peers.operators.includes(signer) ||
-      !crypto.verifyOperator(signer, 'muster/volume-command/1', { text }, Buffer.from(signature, 'hex'))
+      !isOperatorRequest({ operators: peers.operators, crypto }, 'muster/volume-command/1', { text }, proof)
     )
       throw failure('the request is not signed by an operator key', 'See `muster access`.')
     const command = withdrawalIn(text) ?? commandSchema.parse(parseJson(text))
