@@ -3,14 +3,15 @@
 //
 //   MUSTER_TEST_NODES=1 MUSTER_TEST_DATABASE=postgres npm run test:lab -- test/lab/volumes.lab.ts
 import assert from 'node:assert/strict'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, it } from 'vitest'
+import { defaultStorage } from '../../src/core/model/volumes.ts'
 import { gateway } from '../../src/lab/addresses.ts'
 import { startInBackground } from '../../src/lab/background.ts'
 import { switchOf } from '../../src/lab/hosts.ts'
 import { type Lab, openLab } from '../../src/lab/lab.ts'
-import { labHome } from '../../src/lab/state.ts'
+import { hostOf, labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
 import { realK3s, statuses, until } from '../support/site.ts'
 import { provideMinio } from '../support/tools.ts'
@@ -86,6 +87,22 @@ async function recover(): Promise<void> {
   await Promise.all(lost.map((host) => lab.start(host)))
 }
 
+/** The command ends before it gets to the volumes, so only the node itself can keep the pod from its old data. */
+async function returnWithOldData(): Promise<void> {
+  const [old, file] = [database.databaseHost(lab), join(lab.state.directory, 'before.age')]
+  const { directory } = await database.backUp(lab)
+  await database.succeed(lab, ['muster', 'backup', file, '--force'])
+  await database.moveOffDeadHost(lab)
+  await database.backUp(lab)
+  await assert.rejects(database.signed(lab, 'restore', file, '--timeout', '1s'), /ERR_TIMEOUT/)
+  await lab.start(old)
+  await whole()
+  assert.notEqual(database.databaseHost(lab), old)
+  assert.ok(existsSync(join(hostOf(lab.state, old).root, defaultStorage, '.muster/withdrawn', directory)))
+  await database.keepsRows(lab, () => database.signed(lab, 'volume', 'move', database.claim))
+  assert.notEqual(database.databaseHost(lab), old)
+}
+
 async function bringBack(...words: readonly string[]): Promise<string> {
   const output = await database.signed(lab, ...words)
   assert.match(output, /default\/till is on/)
@@ -125,7 +142,10 @@ const steps: Record<string, () => Promise<unknown>> = {
     'survives a power cut in a move': () => faults.cutPowerInMove(lab),
     'survives a dead node': () => placeOnWorker().then(() => database.loseDatabaseHost(lab)),
   }),
-  ...(nodes > 2 && { 'comes back with recover': recover }),
+  ...(nodes > 2 && {
+    'comes back with recover': recover,
+    'does not start on a node that returns with old data': returnWithOldData,
+  }),
   'survives the loss of all machines': loseAllMachines,
   ...(nodes > 1 && {
     'follows when its node leaves': leave,

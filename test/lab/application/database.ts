@@ -142,8 +142,11 @@ export function databaseHost(lab: Lab): string {
   return runsOf(lab).at(-1)!.node
 }
 
-/** Does something, and waits until the database has started again, intact, with every row up to the time that it prints. */
-export async function keepsRows(lab: Lab, action: () => Promise<string>): Promise<void> {
+/**
+ * Does something, and waits until the database has started again, intact, with every row up to the time that it prints.
+ * @param run the start of the pod that this time belongs to, counted from 0. Default: the last
+ */
+export async function keepsRows(lab: Lab, action: () => Promise<string>, run?: number): Promise<void> {
   const before = runsOf(lab).length
   const stated = /as of (\S+Z)/.exec(await action())?.[1]
   const runs = await eventually(
@@ -155,7 +158,7 @@ export async function keepsRows(lab: Lab, action: () => Promise<string>): Promis
       return all.length > before && all.at(-1)!.commits > 20 ? all : undefined
     },
   )
-  const wanted = runs[before - 1]?.rowsBefore(stated ? Date.parse(stated) / 1_000 : Infinity) ?? 0
+  const wanted = runs[run ?? before - 1]?.rowsBefore(stated ? Date.parse(stated) / 1_000 : Infinity) ?? 0
   for (const { check, found } of runs.slice(before)) {
     assert.equal(check, 'ok')
     assert.ok(found >= wanted, `it has ${found} of ${wanted} rows`)
@@ -359,10 +362,9 @@ export async function moveDatabase(lab: Lab): Promise<void> {
   assert.equal(databaseHost(lab), to)
 }
 
-/** The node of the database loses power, and returns after the database has moved. */
-export async function loseDatabaseHost(lab: Lab): Promise<void> {
+/** The node of the database loses power, and stays off. */
+export async function moveOffDeadHost(lab: Lab): Promise<void> {
   const dead = databaseHost(lab)
-  const { directory } = await backUp(lab)
   await lab.cutPower(dead)
   // The command waits for that too, but no longer on a slow machine.
   await eventually(
@@ -377,6 +379,13 @@ export async function loseDatabaseHost(lab: Lab): Promise<void> {
       ),
   )
   await keepsRows(lab, () => signed(lab, 'volume', 'move', claim))
+}
+
+/** The node of the database loses power, and returns after the database has moved. */
+export async function loseDatabaseHost(lab: Lab): Promise<void> {
+  const dead = databaseHost(lab)
+  const { directory } = await backUp(lab)
+  await moveOffDeadHost(lab)
   const starts = runsOf(lab).length
   await lab.start(dead)
   const aside = async (): Promise<VolumeList['items']> =>

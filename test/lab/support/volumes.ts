@@ -20,6 +20,7 @@ export async function createVolumeSite(
   await useRestic()
   await bundleCommand(program)
   const lab = await createLab({
+    program: [process.execPath, program],
     ...options,
     name,
     nodes,
@@ -31,7 +32,6 @@ export async function createVolumeSite(
       peers: [],
       more,
     }),
-    program: [process.execPath, program],
     ...(k3s === undefined ? { pods: true } : { k3s }),
   })
   await writeOperatorKey(operatorKeyOf(lab.state), operatorKey)
