@@ -23,6 +23,7 @@ import {
   backupsOf,
   type Copy,
   type FoundDirectory,
+  patientAttempts,
   Surveyor,
 } from '../../../src/agent/features/volumes/protection/survey.ts'
 import type { OperationItem } from '../../../src/api/site-resources.ts'
@@ -437,6 +438,24 @@ it('asks a busy node again', async () => {
     store: { all: [] },
   } as never)
   expect((await surveyor.take(2)).nodes).toHaveLength(1)
+})
+
+it.each([
+  ['its report', { report: 40_000, catalog: 0 }],
+  ['its catalogs', { report: 0, catalog: 20_000 }],
+])('takes no older backup because a holder is slow with %s', async (_, delays) => {
+  const [time, catalog] = [new VirtualTime(), catalogOf(a, 0)]
+  const ask = async (_node: string, kind: 'report' | 'catalog', _body: unknown, { signal }: typeof work) => {
+    await time.sleep(delays[kind], signal)
+    signal.throwIfAborted()
+    return kind === 'catalog' ? catalog.signed : { directories: [], repositories: [catalog] }
+  }
+  const parts = { peers: peersOf([a], { ask }), time, crypto: a.crypto, store: { all: [] } }
+  const report = vi.fn<(message: string) => void>()
+  const survey = new Surveyor(parts as never).take(patientAttempts, report)
+  await time.pass(120_000)
+  expect((await survey).copies).toHaveLength(1)
+  expect(report).toHaveBeenCalledWith('waiting for a to list its volumes and backups')
 })
 
 it('says that a move off a filling disk needs room', () => {

@@ -271,7 +271,12 @@ export class Protection {
 
   async outdated(search: VolumeSearch, work: Work): Promise<OutdatedVolumes> {
     const { credentials } = schemas.verify[0].safeParse({ ...search, volume: '' }).data ?? malformed()
-    return findOutdated(this.#parts, await this.#surveyor.take(patientAttempts), credentials, work)
+    return findOutdated(
+      this.#parts,
+      await this.#surveyor.take(patientAttempts, work.report),
+      credentials,
+      work,
+    )
   }
 
   setOutdatedAside(work: Work): Promise<void> {

@@ -305,7 +305,7 @@ export class Operations implements Controller {
 
   #plan(request: PlanRequest, work: Work): Promise<Plan | undefined> {
     return this.#patiently(work, async () =>
-      plan(this.#parts, await this.#surveyor.take(patientAttempts), request, work),
+      plan(this.#parts, await this.#surveyor.take(patientAttempts, work.report), request, work),
     )
   }
 

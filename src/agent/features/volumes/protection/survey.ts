@@ -1,13 +1,16 @@
 import type { VolumeBackup } from '../../../../api/volume-resources.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { directoryOf, type VolumeDirectory } from '../../../../core/model/volumes.ts'
+import { hasCode } from '../../../../errors/index.ts'
 import { timeout } from '../../../../system/time.ts'
+import type { Work } from '../work.ts'
 import { backupsIn, type Catalog, readCatalog, type Snapshot } from './catalog.ts'
 import type { Report } from './messages.ts'
 import type { Parts } from './parts.ts'
 import type { Peer } from './peers.ts'
 
-const surveyMs = 8_000
+/** For the first attempt. Each further attempt waits three times as long. */
+const answerMs = 8_000
 /** For a command, which would otherwise fail or take older data because a node was busy for a moment. */
 export const patientAttempts = 3
 
@@ -45,14 +48,16 @@ export class Surveyor {
   }
 
   /** @param attempts how often a node is asked, while it stays connected */
-  async take(attempts = 1): Promise<Survey> {
+  async take(attempts = 1, report: Work['report'] = () => undefined): Promise<Survey> {
     const serial = ++this.#begun
     const asked = this.#parts.peers.all.filter(({ isConnected }) => isConnected)
-    const ask = (peer: Peer, left: number): Promise<Survey | []> =>
-      this.#ask(peer).catch(() =>
-        left > 1 && this.#parts.peers.find(peer.id)?.isConnected ? ask(peer, left - 1) : [],
-      )
-    const all = (await Promise.all(asked.map((peer) => ask(peer, attempts)))).flat()
+    const ask = (peer: Peer, attempt: number): Promise<Survey | []> =>
+      this.#ask(peer, answerMs * 3 ** (attempt - 1), attempt >= attempts).catch((error: unknown) => {
+        if (attempt >= attempts || !this.#parts.peers.find(peer.id)?.isConnected) return []
+        if (!hasCode(error, 'ERR_VOLUME')) report(`waiting for ${peer.name} to list its volumes and backups`)
+        return ask(peer, attempt + 1)
+      })
+    const all = (await Promise.all(asked.map((peer) => ask(peer, 1)))).flat()
     const survey = {
       nodes: all.flatMap(({ nodes }) => nodes),
       directories: all.flatMap(({ directories }) => directories),
@@ -63,9 +68,14 @@ export class Surveyor {
     return survey
   }
 
-  async #ask(peer: Peer): Promise<Survey> {
+  /** @param isLast a catalog that does not arrive is left out, and fails nothing */
+  async #ask(peer: Peer, waitMs: number, isLast: boolean): Promise<Survey> {
     const { peers, time, crypto, store } = this.#parts
-    const work = { signal: timeout(time, surveyMs), report: () => undefined }
+    const work = { signal: timeout(time, waitMs), report: () => undefined }
+    const fetch = (id: string): Promise<string> => {
+      const asked = peers.ask(peer.id, 'catalog', { id }, work)
+      return isLast ? asked.catch(() => '') : asked
+    }
     const {
       spareBytes,
       directories,
@@ -78,8 +88,7 @@ export class Surveyor {
     const copies: Copy[] = []
     for (const { id, serial, offsite, isDamaged } of repositories) {
       const catalog =
-        known.find((one) => one?.id === id && one.serial === serial) ??
-        readCatalog(await peers.ask(peer.id, 'catalog', { id }, work).catch(() => ''), crypto)
+        known.find((one) => one?.id === id && one.serial === serial) ?? readCatalog(await fetch(id), crypto)
       if (catalog) copies.push({ catalog, place: peer.name, holder: peer.id, offsite, isDamaged })
     }
     return {
