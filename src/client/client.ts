@@ -536,7 +536,7 @@ export class MusterClient {
     return saveVolume(this.#session(options), claim, path, options)
   }
 
-  /** Deletes the data of a claim that is set aside. Needs `confirm`, and `acceptLoss` if no reachable node has what replaced it. */
+  /** Deletes the data of a claim that is set aside. Needs `confirm`, and `acceptLoss` unless what replaced it is protected. */
   async discardVolume(claim: string, options: DiscardOptions = {}): Promise<readonly VolumeItem[]> {
     const { discardVolume } = await import('./volume-data.ts')
     return discardVolume(this.#session(options), claim, options.node, options.acceptLoss)

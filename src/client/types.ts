@@ -271,7 +271,7 @@ export interface HealResult {
 export interface DiscardOptions extends RequestOptions {
   /** Only on this node. */
   readonly node?: string | undefined
-  /** The claims whose data may be deleted although nothing has taken its place. */
+  /** The claims whose data may be deleted although no protected data has taken its place. */
   readonly acceptLoss?: readonly string[] | undefined
 }
 

@@ -205,20 +205,23 @@ export async function discardVolume(
   )
   if (aside.length === 0) return []
   // Only a directory that its node has reported has `isFilling`.
-  const present = items.filter(({ state, isFilling }) => state === 'available' && isFilling !== undefined)
+  const safe = items.filter(
+    ({ state, isFilling, protection }) =>
+      state === 'available' && isFilling !== undefined && protection === 'protected',
+  )
+  const losses = aside.filter((one) => !safe.some(({ name }) => name === one.name))
   requireAccepted(
     accepted,
-    aside
-      .filter((one) => !present.some(({ name }) => name === one.name))
-      .map((one) => ({ ...one, kind: 'set-aside' })),
+    losses.map((one) => ({ ...one, kind: 'set-aside' })),
+    `The data that replaced it is not protected. Run \`muster volume backup ${claim}\`, and retry once \`muster volume list\` shows it as protected.`,
   )
   const lines = aside.map((one) => ['Delete', `${one.path} on ${one.node}, permanently`] as const)
-  const isSaved = items.some(
-    (one) => one.claim === claim && one.state === 'available' && one.protection === 'protected',
-  )
   const text = reviewText([
     ...lines,
-    !isSaved && ['Warning', `${claim} has no protected volume now, so this may be the only way back.`],
+    losses.length > 0 && [
+      'Warning',
+      `${claim} has no protected volume now, so this may be the only way back.`,
+    ],
   ])
   await session.confirm({ action: 'volume', nodes: [], addresses: [], settings: {}, text })
   for (const one of aside) await submit(session, { kind: 'discard', node: one.node, path: one.path })

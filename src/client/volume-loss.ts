@@ -20,12 +20,20 @@ export function unaccepted(
   return losses.filter(({ claim }) => !accepted.includes(claim))
 }
 
+const beforeReset =
+  'While this node is in the cluster and its agent runs, save the data with `muster volume move`, and copy a hostPath yourself. `muster volume list` on a node of the cluster shows what the others have.'
+
 /** Every command that erases a volume asks this. Throws ERR_VOLUME_LOSS unless the owner has named each loss. */
-export function requireAccepted(accepted: readonly string[], losses: readonly StoredVolume[]): void {
+export function requireAccepted(
+  accepted: readonly string[],
+  losses: readonly StoredVolume[],
+  remedy: string = beforeReset,
+): void {
   const refused = unaccepted(accepted, losses)
   if (refused.length === 0) return
   throw new MusterError('ERR_VOLUME_LOSS', {
     detail: lossText(refused),
+    remedy,
     claims: [...new Set(losses.map(({ claim }) => claim))].join(),
   })
 }

@@ -845,7 +845,7 @@ const catalogue = {
   },
   ERR_VOLUME_LOSS: {
     message: 'This would erase data that no other node is known to have: {detail}.',
-    hint: 'Nothing was erased. While this node is in the cluster and its agent runs, save the data with `muster volume move`, and copy a hostPath yourself. `muster volume list` on a node of the cluster shows what the others have. To erase it anyway, add `--accept-loss {claims}`.',
+    hint: 'Nothing was erased. {remedy} To erase it anyway, add `--accept-loss {claims}`.',
     exitCode: 1,
   },
   ERR_BACKUP_FAILED: {

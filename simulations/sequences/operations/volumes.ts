@@ -225,6 +225,7 @@ export const volumes = {
   },
 
   async 'volume discard'(owner: Owner) {
+    await insist(owner, 'volume backup')
     await insist(owner, `volume discard shop/db --yes ${owner.signed}`)
     demand((await setAside(owner)).length === 0, 'data', 'something is still set aside')
   },

@@ -186,7 +186,7 @@ move goes on.`,
     subject: 'agent',
     summary: 'Delete the data of a claim that a move or a restore has set aside',
     description:
-      'It is refused unless a reachable node has the data that replaced it, or --accept-loss names the claim.',
+      'It is refused unless the data that replaced it is protected and on a reachable node, or --accept-loss names the claim.',
     positionals: [{ name: 'CLAIM' }],
     flags: {
       node: { type: 'string', value: 'NODE', summary: 'only on this node' },

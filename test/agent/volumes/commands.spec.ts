@@ -132,6 +132,9 @@ it.each([
   ['is on a reachable node', {}, 'permanently'],
   ['is on a dead node', { state: 'unreachable' }, 'This would erase'],
   ['is not reported by its node', { isFilling: undefined }, 'This would erase'],
+  ['is unprotected', { protection: 'unprotected' }, 'This would erase'],
+  ['has had no backup yet', { protection: 'pending' }, 'This would erase'],
+  ['has backups only on its node', { protection: 'local' }, 'This would erase'],
   ['is a new volume of the same claim', { name: 'pvc-new' }, 'This would erase'],
 ])('discards only what has been replaced: the current data %s', async (_, change, text) => {
   const items = [
