@@ -35,11 +35,15 @@ export async function leave(session: Session, options: LeaveOptions): Promise<vo
     if (!wait) return
     if (!isDraining) break
     if (isMoving && movingMs >= timeoutMs) {
+      const seconds = Math.round(timeoutMs / 1_000)
+      const detail = `the volumes have not moved yet (${message.replace(/\.$/, '')})`
+      if (options.unlessStranded)
+        throw new MusterError('ERR_VOLUME', {
+          detail: `after ${seconds} s, ${detail}`,
+          remedy: 'Nothing was erased. Repeat the command with a longer `--timeout`.',
+        })
       warnOfRest('pending')
-      throw new MusterError('ERR_TIMEOUT', {
-        seconds: Math.round(timeoutMs / 1_000),
-        detail: `the volumes have not moved yet (${message.replace(/\.$/, '')})`,
-      })
+      throw new MusterError('ERR_TIMEOUT', { seconds, detail })
     }
     await session.sleep(pollIntervalMs)
     if (isMoving) movingMs += performance.now() - askedAt

@@ -241,6 +241,18 @@ describe('the data of volumes', () => {
     expect(stderr).toContain(': the volume shop/db.')
   })
 
+  it.each([[[]], [['--force']]])('asks for more time if it is still moving: %j', async (flags) => {
+    agent.answer({
+      '/v1/leave': { reason: 'Draining', message: 'copying shop/db', isMoving: true },
+      '/v1/status': statusFixture(),
+      '/v1/volumes/holdings': { items: [{ claim: 'shop/db', state: 'movable', path, kind: 'volume' }] },
+    })
+    const { code, stderr } = await agent.run(...words('--level', 'data', '--timeout', '1ms', ...flags))
+    expect([code, ordered(), stderr]).toEqual([1, undefined, expect.stringContaining('longer `--timeout`')])
+    expect(stderr).not.toContain('--accept-loss')
+    expect(JSON.parse(agent.requests.at(-1)!.body)).toEqual({ cancel: true })
+  })
+
   it.each([
     ['data', async () => (await performReset(createInstaller(), machine.root, '/dev/x')).notes[0]],
     ['erase', () => guardReset(machine.root)],

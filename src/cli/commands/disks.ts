@@ -505,6 +505,8 @@ async function leaveIfPossible(
   try {
     return (await departure.leave(unlessStranded)) === 0
   } catch (error) {
+    // Its volumes are still moving, which is no reason to give them up.
+    if (unlessStranded && error instanceof MusterError && error.code === 'ERR_VOLUME') throw error
     // Without an agent, the machine cannot leave. Whether that matters depends on the data on the disk.
     const isAway = error instanceof MusterError && error.code === 'ERR_AGENT_UNREACHABLE'
     const mayGoOn = isAway || force
