@@ -136,6 +136,17 @@ it.each([
   expect(await restic.snapshot([job, job], { signal }).catch(() => [])).toHaveLength(count)
 })
 
+it('gives up immediately if a pack does not fit', async () => {
+  standIn(
+    'restic',
+    `echo 'Save(<data/629ee964bd>) returned error, retrying after 1s: write tmp: no space left on device' >&2; sleep 900`,
+  )
+  for (const more of [{}, { pause: { users: [], seconds: 600 } }])
+    await expect(
+      restic.snapshot([job], { signal: AbortSignal.timeout(patience.timeout), ...more }),
+    ).rejects.toThrow('no space left on device')
+})
+
 it('clones a volume exactly (with a plain copy, which every file system has)', async () => {
   const clone = join(top, 'clone')
   standIn('cp', 'exec $real "$@" --reflink=auto')

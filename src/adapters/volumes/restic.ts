@@ -57,6 +57,11 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     ...[jobs, { pause, isDraft, signal }]: Parameters<VolumeTools['snapshot']>
   ): ReturnType<VolumeTools['snapshot']> {
     const result = await this.#runScript(jobs, pause, signal)
+    if (
+      result.exitCode !== 0 &&
+      /^Save\(.*(no space left on device|disk quota exceeded)/m.test(result.stderr)
+    )
+      throw new Error('no space left on device')
     if (result.exitCode === exitCodes.changed) return 'changed'
     if (pause && result.exitCode === exitCodes.killed) return 'too-slow'
     if (!(result.exitCode === exitCodes.incomplete && (isDraft || haveOnlyVanished(result))))

@@ -26,6 +26,21 @@ are_frozen() {
   done <"$groups"
 }
 
+# Passes restic's messages on. It would retry a file that does not fit for 15 minutes, or hang, so that ends the pass.
+relay() {
+  while IFS= read -r line; do
+    printf '%s\n' "$line" >&2
+    case $line in
+      'Save('*'no space left on device'* | 'Save('*'disk quota exceeded'*) kill -s KILL 0 ;;
+    esac
+  done
+}
+
+save() {
+  { code=$({ { "$@" 2>&1 >&3 4>&-; echo $? >&4; } | relay; } 4>&1); } 3>&1
+  return "$code"
+}
+
 # 3 means that restic could not read some file. The caller decides about that.
 save_all() {
   status=0
@@ -33,7 +48,7 @@ save_all() {
     cd "${3%/*}" || return 1
     case $4 in
       --clone=*) cp -aT --reflink=always "$3" "${4#*=}" ;;
-      *) flock "$1" restic --repo "$1" --password-file "$2" --no-cache --json --quiet backup "$4" "${3##*/}" ;;
+      *) save flock "$1" restic --repo "$1" --password-file "$2" --no-cache --json --quiet backup "$4" "${3##*/}" ;;
     esac || status=$?
     [ "$status" = 0 ] || [ "$status" = 3 ] || break
     shift 5

@@ -179,6 +179,13 @@ it.each(['its state', 'a holder', 'the off-site target'])(
   },
 )
 
+it('names the full disk if a pack does not fit, and has the upkeep free some space', async () => {
+  const { tools, take, store } = await newMachine()
+  tools.snapshot.mockRejectedValue(new Error('no space left on device'))
+  await expect(take()).rejects.toThrow('the disk of /var/lib/rancher/muster/volumes is full')
+  expect(store.isShort).toBe(true)
+})
+
 it('withdraws a directory only by a request for this node and this epoch', async () => {
   const { parts } = await newMachine()
   const request = { kind: 'withdraw', nodeId: self.id, path: pathOf(1), history: '' } as const

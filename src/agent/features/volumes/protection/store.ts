@@ -7,7 +7,7 @@ import { exists, namesIn } from '../../../../system/files.ts'
 import { JsonCache } from '../../../../system/json-cache.ts'
 import { machineMarks } from '../../../../system/machine-marks.ts'
 import type { Uses } from '../../../runtime/feature.ts'
-import { failure, type Fault, spaceAt } from '../work.ts'
+import { failure, type Fault, faultOf, spaceAt } from '../work.ts'
 import { Repository } from './repository.ts'
 
 export const repositoriesMax = 2_000
@@ -108,6 +108,17 @@ export class RepositoryStore {
     throw failure(
       `${noRoom}, which may take ${settings.share}% of the disk and leave ${settings.keepFree}% free`,
       `Free ${bytesText(lack)} or more, or change muster.volumes.disk_share and keep_free.`,
+    )
+  }
+
+  /** The error to report for a backup that has failed. On a small disk, one pack can exceed what is kept free. */
+  explain(error: unknown): unknown {
+    const fault = faultOf(error)
+    if (isOutOfRoom(fault) || !lacksRoom(fault)) return error
+    this.isShort = true
+    return failure(
+      `${noRoom}: the disk of ${storeDirectory} is full`,
+      'Free some space, or mount a larger disk there.',
     )
   }
 }

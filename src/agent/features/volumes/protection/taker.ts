@@ -19,10 +19,7 @@ import { Passes, type Purpose, writebackSeconds } from './passes.ts'
 import { isLostFile, type Repository } from './repository.ts'
 
 const roomCheckMs = 1_000
-/**
- * restic retries a pack that does not fit for 15 minutes, and removes it in between, so the disk never looks full. A move
- * has another way, and takes it unless there is room for the packs in flight.
- */
+/** A move can stream instead, and does so unless there is room for the packs in flight. */
 const marginBytes = { routine: 0, urgent: 50e6 }
 
 /** Writes this node's own repositories. In a volume, it changes only access times. Callers hold the locks of the volumes. */
@@ -134,7 +131,7 @@ export class Taker {
     } catch (error) {
       for (const repository of repositories)
         await tools.idle(repository.path, stopped).then(() => repository.removeUnlisted())
-      throw error
+      throw store.explain(error)
     }
   }
 
