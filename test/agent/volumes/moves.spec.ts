@@ -584,3 +584,14 @@ it.each([
     expect([log.join(', '), operation().fault?.detail ?? '']).toEqual([steps, expect.stringMatching(fault)])
   },
 )
+
+it('calls an unprotected volume without a claim by its own name', () => {
+  const item = {
+    ...volumeOn(a),
+    name: 'by-hand',
+    claim: '',
+    state: 'available',
+    protection: 'unsupported',
+  } as const
+  expect(volumesProtected([item], undefined)?.message).toContain('by-hand on')
+})
