@@ -162,10 +162,10 @@ export type VolumeEvent<Result = null> =
   | { readonly kind: 'Heartbeat' }
   | ErrorResource
 
-/** Where else pods can keep data: writable host paths, and the claims of other provisioners. muster saves none of it. */
+/** Where else pods can keep data: host paths, inline volumes, and claims of other provisioners. muster saves none of it. */
 export interface OtherStorageList extends Resource<'OtherStorageList'> {
   readonly items: readonly {
-    readonly kind: 'hostPath' | 'claim'
+    readonly kind: 'hostPath' | 'claim' | 'volume'
     readonly namespace: string
     readonly name: string
   }[]

@@ -125,7 +125,7 @@ export interface Components {
   /** Undefined: restic is not installed. */
   readonly openVolumes: (() => Promise<VolumePorts>) | undefined
   /** On muster's OS: notes where pods keep data. If that outdates a pending reset, it cancels it, and returns why. */
-  readonly guardReset?: (() => Promise<string | undefined>) | undefined
+  readonly guardReset?: ((mounted: readonly string[]) => Promise<string | undefined>) | undefined
   readonly dateRepair: DateRepair
   readonly crypto: Crypto
   readonly store: Store
@@ -363,7 +363,10 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       recoveryKeys: network.recoveryKeys,
       volumeExchange: network.volumes,
       guardReset: existsSync(join(root, machineMarks.boot))
-        ? async () => (await import('../os/install/reset.ts')).guardReset(root)
+        ? async (mounted) => {
+            await (await import('./host-paths.ts')).rememberHostPaths(root, mounted)
+            return (await import('../os/install/reset.ts')).guardReset(root)
+          }
         : undefined,
       openVolumes: process.env['PATH']
         ?.split(':')

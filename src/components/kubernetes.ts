@@ -31,7 +31,7 @@ export type { DiskFindings } from '../adapters/k3s/volumes.ts'
 export interface Kubernetes {
   readonly nodes: KubeNodes
   readonly names: NameService
-  readonly volumes: Pick<Volumes, 'list' | 'inspect' | 'publish' | 'others'>
+  readonly volumes: Pick<Volumes, 'list' | 'inspect' | 'publish' | 'others' | 'mountedPaths'>
   readonly manifests: Pick<Manifests, 'list' | 'applied' | 'setWithheld'>
   readonly nodeStatus: Pick<NodeStatus, 'publish' | 'markUnknown' | 'record'>
   /** Whether the cluster has the record of an application; undefined if the API does not tell. */

@@ -156,19 +156,52 @@ it('keeps no annotation of a claim in its backups that may hold a secret', async
 
 it('lists the other places that pods write to, each once', async () => {
   const volumes = [
-    ...['/var/lib/till', '/run/x', '/srv/fonts'].map((one) => ({ name: one, hostPath: { path: one } })),
+    { name: 'share', nfs: {} },
+    { name: 'cache', emptyDir: {} },
+    ...['/var/lib/till', '/run/x', '/srv/fonts', '/tmp/db/', '/var/log'].map((one) => ({
+      name: one,
+      hostPath: { path: one },
+    })),
     ...['db', 'nfs'].map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } })),
   ]
   const volumeMounts = volumes.map((one) => ({ name: one.name, readOnly: one.name === '/srv/fonts' }))
   const pod = {
     metadata: { namespace: 'shop' },
     spec: { nodeName: 'h2', volumes, containers: [{ volumeMounts }] },
+    status: { phase: 'Succeeded' },
   }
   const all = new Volumes(layoutUnder(''), {
     ask: async () => ({ status: 200, body: { items: [pod, pod] } }),
   })
   expect(await all.others([{ name, path, claim: 'shop/db', node: 'h2', createdAt: 0 }])).toMatchObject([
+    { name: 'share' },
     { name: '/var/lib/till' },
+    { name: '/tmp/db' },
     { name: 'nfs' },
   ])
+})
+
+it('finds the paths of pods that came and went since its last call', async () => {
+  const volumes = [
+    { name: 'logs', hostPath: { path: '/var/log' } },
+    { name: 'db', persistentVolumeClaim: { claimName: 'db' } },
+  ]
+  const volumeMounts = [{ name: 'logs', subPath: 'shop' }, { name: 'db' }]
+  const object = { metadata: {}, spec: { nodeName: 'h2', volumes, containers: [{ volumeMounts }] } }
+  const eventsSince: Record<string, unknown> = {
+    '': [],
+    7: [{ type: 'DELETED', object }, { type: 'ERROR' }],
+  }
+  const ask: KubeApi['ask'] = async (_, { path: url, isWatch }) => ({
+    status: 200,
+    body: isWatch
+      ? eventsSince[new URLSearchParams(url).get('resourceVersion')!]
+      : {
+          metadata: { resourceVersion: '7' },
+          spec: url.endsWith('/by-hand') ? { hostPath: { path: '/srv/db' } } : { volumeName: 'by-hand' },
+        },
+  })
+  const all = new Volumes(layoutUnder(''), { ask })
+  for (const paths of [[], ['/var/log/shop', '/srv/db'], []])
+    expect(await all.mountedPaths('h2', [])).toEqual(paths)
 })

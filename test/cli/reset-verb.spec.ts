@@ -4,6 +4,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { newNetwork } from '../../src/client/operator.ts'
+import { rememberHostPaths } from '../../src/components/host-paths.ts'
 import { newSecret, tokenOf, tokenPrimitives } from '../../src/components/keys.ts'
 import { rotated } from '../../src/core/token/key-schedule.ts'
 import { formatToken } from '../../src/core/token/text.ts'
@@ -301,6 +302,25 @@ describe('the data of volumes', () => {
       expect(await agent.run(...words('--level', level, '--accept-loss', names))).toMatchObject({ code: 0 })
     },
   )
+
+  it('includes a hostPath below a system directory if it persists, but not the state of the system', async () => {
+    const data = ['/etc/db', '/var/lib/kubelet/db', '/var/lib/rancher/db', '/var/log/pods/db']
+    const rest = [
+      '/etc/memory',
+      '/var/lib/kubelet',
+      '/var/lib/kubelet/plugins/x',
+      '/var/log',
+      '/var/log/pods',
+    ]
+    for (const one of [...data, ...rest, '/persist/binds/etc/db', '/var/lib/rancher/k3s/agent'])
+      machine.file(`${one}/rows`, '')
+    await rememberHostPaths(machine.root, data.with(2, '/var/lib'))
+    await rememberHostPaths(machine.root, rest)
+    await guardReset(machine.root)
+    expect((await agent.run(...words('--level', 'factory'))).stderr).toContain(
+      `--accept-loss ${data.join()}\``,
+    )
+  })
 
   it.each([
     ['the volume', `${path}/rows`],

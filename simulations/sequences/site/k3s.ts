@@ -114,6 +114,7 @@ export function kubernetesOf(machine: Machine): Kubernetes {
       : {
           list: async () => [],
           others: async () => [],
+          mountedPaths: async () => [],
           inspect: async () => ({ missing: [], orphaned: [] }),
           publish: nothing,
         },

@@ -11,6 +11,8 @@ export const agentProxyPort = 6444
 export interface KubeRequest {
   readonly path: string
   readonly method?: 'GET' | 'POST' | 'PATCH' | 'DELETE'
+  /** The path is a watch that ends within seconds. The answer's `body` lists its events. */
+  readonly isWatch?: boolean
   /** Sent as JSON; a `Buffer` as it is. */
   readonly body?: object
   /** Default: a JSON merge patch. */
@@ -95,6 +97,8 @@ export class KubeApi {
       ...(body === undefined ? {} : { body: Buffer.isBuffer(body) ? String(body) : JSON.stringify(body) }),
       ...(method === 'PATCH' ? { contentType: `application/${patch}` } : {}),
     })
-    return answer === undefined ? undefined : { status: answer.status, body: parseJson(answer.body) }
+    if (answer === undefined) return undefined
+    const lines = (): readonly unknown[] => answer.body.split('\n').flatMap((line) => parseJson(line) ?? [])
+    return { status: answer.status, body: request.isWatch ? lines() : parseJson(answer.body) }
   }
 }

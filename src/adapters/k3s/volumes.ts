@@ -1,16 +1,16 @@
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { marksOf } from '../../core/backups/claim-marks.ts'
 import { isObject, parseJson } from '../../core/model/json.ts'
 import {
   directoryOf,
   directoryPattern,
+  isSystemState,
   type LocalVolume,
   type OtherStorage,
-  systemDirectory,
 } from '../../core/model/volumes.ts'
 import { exists, namesIn } from '../../system/files.ts'
 import type { KubeApi } from './kube-api.ts'
-import { hasFinished, type KubeObject, listAll } from './kube-objects.ts'
+import { type KubeObject, listAll } from './kube-objects.ts'
 import type { K3sLayout } from './layout.ts'
 
 /** How this node's disk differs from the cluster's list. */
@@ -60,6 +60,8 @@ const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system'
 export class Volumes {
   readonly #layout: K3sLayout
   readonly #api: Pick<KubeApi, 'ask'>
+  /** Up to which version the changes of this node's pods have been read. */
+  #podsVersion = ''
 
   constructor(layout: K3sLayout, api: Pick<KubeApi, 'ask'>) {
     this.#layout = layout
@@ -102,14 +104,52 @@ export class Volumes {
     }
   }
 
-  /** On a server: what running pods mount writably besides these volumes. Undefined if the API does not respond. */
+  /** On a server: what pods mount writably besides these volumes. Undefined if the API does not respond. */
   async others(known: readonly LocalVolume[]): Promise<readonly OtherStorage[] | undefined> {
     const pods = await listAll((path) => this.#api.ask('server', { path }), '/api/v1/pods')
     const found = pods
-      ?.filter((pod) => !hasFinished(pod))
-      .flatMap(storageOf)
+      ?.flatMap(storageOf)
       .filter(({ namespace, name }) => !known.some(({ claim }) => claim === `${namespace}/${name}`))
     return found && [...new Map(found.map((one) => [JSON.stringify(one), one])).values()]
+  }
+
+  /**
+   * The paths that this node's pods have mounted writably since the last call, besides the volumes of local-path. It
+   * replays their changes, so it also finds a pod that was deleted meanwhile.
+   */
+  async mountedPaths(node: string, known: readonly LocalVolume[]): Promise<readonly string[]> {
+    const pods = `/api/v1/pods?fieldSelector=${encodeURIComponent(`spec.nodeName=${node}`)}`
+    // A short watch gets no bookmark, so a list supplies the version at which the next one starts.
+    const now = (await this.#api.ask('agent', { path: `${pods}&limit=1` }))?.body as
+      | Partial<KubeObject>
+      | undefined
+    if (!now?.metadata?.resourceVersion) return []
+    const watch = `${pods}&watch=true&timeoutSeconds=1&resourceVersion=${this.#podsVersion}`
+    const answer = await this.#api.ask('agent', { path: watch, isWatch: true })
+    if (answer?.status !== 200) return []
+    const events = answer.body as readonly PodEvent[]
+    // Without a version, a watch begins with all pods that exist.
+    this.#podsVersion = events.some(({ type }) => type === 'ERROR') ? '' : now.metadata.resourceVersion
+    const paths = new Set<string>()
+    const claims = new Set<string>()
+    for (const { kind, namespace, name } of events.flatMap(({ type, object }) =>
+      type === 'ERROR' ? [] : storageOf(object),
+    )) {
+      if (kind === 'hostPath') paths.add(name)
+      if (kind === 'claim' && !known.some(({ claim, shape }) => shape && claim === `${namespace}/${name}`))
+        claims.add(`/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}`)
+    }
+    const specAt = async <Spec>(path: string): Promise<Spec | undefined> =>
+      ((await this.#api.ask('agent', { path }))?.body as { readonly spec?: Spec } | undefined)?.spec
+    for (const claim of claims) {
+      const name = (await specAt<{ volumeName?: string }>(claim))?.volumeName
+      const spec = name
+        ? await specAt<PersistentVolume['spec']>(`/api/v1/persistentvolumes/${name}`)
+        : undefined
+      const path = (spec?.hostPath ?? spec?.local)?.path
+      if (path) paths.add(resolve('/', path))
+    }
+    return [...paths]
   }
 
   /** Compares the list with the disk of this node, which has this name. */
@@ -167,10 +207,32 @@ export class Volumes {
   }
 }
 
+interface PodEvent {
+  readonly type: string
+  readonly object: KubeObject
+}
+
+/** These sources of a pod's volume end with the pod. */
+const transientSources = [
+  'emptyDir',
+  'ephemeral',
+  'csi',
+  'configMap',
+  'secret',
+  'downwardAPI',
+  'projected',
+  'image',
+  'gitRepo',
+]
+
 interface MountingPod {
   readonly nodeName?: string
   readonly containers?: readonly {
-    readonly volumeMounts?: readonly { readonly name: string; readonly readOnly?: boolean }[]
+    readonly volumeMounts?: readonly {
+      readonly name: string
+      readonly readOnly?: boolean
+      readonly subPath?: string
+    }[]
   }[]
   readonly initContainers?: MountingPod['containers']
   readonly volumes?: readonly {
@@ -183,12 +245,19 @@ interface MountingPod {
 function storageOf({ metadata: { namespace = '' }, spec }: KubeObject): readonly OtherStorage[] {
   const { nodeName, containers = [], initContainers = [], volumes = [] } = (spec ?? {}) as MountingPod
   const mounts = [...containers, ...initContainers].flatMap(({ volumeMounts = [] }) => volumeMounts)
-  return volumes.flatMap(({ name, hostPath, persistentVolumeClaim: claim }): readonly OtherStorage[] => {
-    if (!nodeName || !mounts.some((one) => one.name === name && !one.readOnly)) return []
+  return volumes.flatMap((volume): readonly OtherStorage[] => {
+    const { name, hostPath, persistentVolumeClaim: claim } = volume
+    const uses = mounts.filter((one) => one.name === name && !one.readOnly)
+    if (!nodeName || uses.length === 0) return []
     if (claim) return [{ kind: 'claim', namespace, name: claim.claimName }]
-    const holdsData =
-      hostPath && !systemDirectory.test(hostPath.path) && !/Socket|Device/.test(hostPath.type ?? '')
-    return holdsData ? [{ kind: 'hostPath', namespace, name: hostPath.path }] : []
+    if (!hostPath)
+      return transientSources.some((source) => source in volume) ? [] : [{ kind: 'volume', namespace, name }]
+    if (/Socket|Device/.test(hostPath.type ?? '')) return []
+    const whole = resolve('/', hostPath.path)
+    const paths = isSystemState(whole) ? uses.map(({ subPath = '' }) => resolve(whole, subPath)) : [whole]
+    return paths
+      .filter((path) => !isSystemState(path))
+      .map((path) => ({ kind: 'hostPath', namespace, name: path }))
   })
 }
 

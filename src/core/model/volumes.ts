@@ -15,6 +15,28 @@ export const directoryPattern: RegExp =
 export const systemDirectory: RegExp =
   /^\/(proc|sys|dev|run|tmp|etc|usr|s?bin|lib(64)?|boot|opt\/cni|var\/(run|lock|log|tmp|cache))(\/|$)/
 
+/** The kernel, k3s, its plugins and muster manage everything below these. */
+const managedTrees = [
+  ...['/proc', '/sys', '/run', '/var/run', '/var/lock', '/lib/modules', '/etc/cni', '/opt/cni'],
+  ...['cni', 'systemd', 'rancher/muster'].map((name) => `/var/lib/${name}`),
+  ...['agent', 'data', 'server'].map((name) => `/var/lib/rancher/k3s/${name}`),
+  ...['pods', 'plugins', 'plugins_registry', 'device-plugins', 'pod-resources'].map(
+    (name) => `/var/lib/kubelet/${name}`,
+  ),
+]
+/** Pods mount these whole to reach the system. A directory of their own below them is data. */
+const managedDirectory =
+  /^\/(dev(?!\/shm\/).*|etc|usr|boot|var\/lib\/kubelet|var\/log(\/(pods|containers|journal))?)?$/
+
+/** Whether a pod that mounts this normalised path reaches the system's own state, and not data. */
+export function isSystemState(path: string): boolean {
+  return managedDirectory.test(path) || managedTrees.some((tree) => `${path}/`.startsWith(`${tree}/`))
+}
+
+export function containsSystemState(path: string): boolean {
+  return managedTrees.some((tree) => tree.startsWith(`${path}/`))
+}
+
 export interface VolumeDirectory {
   readonly name: string
   readonly volume: string
@@ -71,9 +93,9 @@ export interface LocalVolume {
 
 /** A place other than a local volume where pods can keep data. */
 export interface OtherStorage {
-  readonly kind: 'hostPath' | 'claim'
+  readonly kind: 'hostPath' | 'claim' | 'volume'
   readonly namespace: string
-  /** The path, or the name of the claim. */
+  /** The path, the name of the claim, or that of a volume which the pod defines itself, such as an NFS share. */
   readonly name: string
 }
 

@@ -114,10 +114,10 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
         ? [
             {
               name: 'reset-guard',
-              everyMs: 10_000,
+              everyMs: 9_000,
               failure: { reason: 'Volumes', what: 'cannot check what a reset would erase' },
               reconcile: async (): Promise<void> => {
-                const note = await guardReset()
+                const note = await guardReset(await inventory.mountedPaths())
                 if (note !== undefined) logger.warn({ reason: 'ResetCancelled' }, note)
               },
             },

@@ -43,6 +43,13 @@ export class VolumeInventory {
     return (await this.#refresh()) ? this.#known : undefined
   }
 
+  /** The other paths that this node's pods have mounted writably since the last call. Takes a second. */
+  async mountedPaths(): Promise<readonly string[]> {
+    const { chain, membership } = this.#init.glance()
+    const own = chain.newest && assignmentOf(chain.newest.plan.body, membership.self)
+    return own ? this.#init.volumes.mountedPaths(own.name, this.#known ?? []) : []
+  }
+
   items(view: NodeView): readonly VolumeItem[] {
     const { missing, orphaned } = this.#disk
     return [
