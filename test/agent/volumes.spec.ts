@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import type { KubeApi } from '../../src/adapters/k3s/kube-api.ts'
 import { layoutUnder } from '../../src/adapters/k3s/layout.ts'
+import { VolumeObjects } from '../../src/adapters/k3s/volume-objects.ts'
 import { Volumes } from '../../src/adapters/k3s/volumes.ts'
 import { StatusEvents } from '../../src/agent/features/events/status-events.ts'
 import { volumesAvailable } from '../../src/agent/features/volumes/condition.ts'
@@ -204,4 +205,12 @@ it('finds the paths of pods that came and went since its last call', async () =>
   const all = new Volumes(layoutUnder(''), { ask })
   for (const paths of [[], ['/var/log/shop', '/srv/db'], []])
     expect(await all.mountedPaths('h2', [])).toEqual(paths)
+})
+
+it('asks for the namespace of a claim that is to come back', async () => {
+  const objects = new VolumeObjects({ ask: async () => ({ status: 404, body: {} }) } as never)
+  const volume = { metadata: { name }, spec: { claimRef: { namespace: 'shop', name: 'db' } } }
+  await expect(objects.createClaim(volume)).rejects.toMatchObject({
+    hint: expect.stringContaining('kubectl create namespace shop'),
+  })
 })

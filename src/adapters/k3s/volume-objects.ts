@@ -177,10 +177,12 @@ export class VolumeObjects {
     const { claimRef, accessModes, storageClassName, capacity: requests } = spec
     const path = `/api/v1/namespaces/${claimRef?.namespace}/persistentvolumeclaims${isDryRun ? '?dryRun=All' : ''}`
     const wanted = { accessModes, storageClassName, resources: { requests }, volumeName: metadata.name }
-    await this.#ask(
-      { path, method: 'POST', body: { metadata: { ...marks, name: claimRef?.name }, spec: wanted } },
-      409,
-    )
+    const body = { metadata: { ...marks, name: claimRef?.name }, spec: wanted }
+    if ((await this.#ask({ path, method: 'POST', body }, 404, 409)).status === 404)
+      throw new MusterError('ERR_VOLUME', {
+        detail: `the namespace ${claimRef?.namespace} does not exist`,
+        remedy: `Run \`kubectl create namespace ${claimRef?.namespace}\`, and retry.`,
+      })
   }
 
   /** The pods in the namespaces of these claims. */
