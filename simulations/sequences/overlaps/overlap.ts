@@ -123,6 +123,8 @@ async function openShop(owner: Owner, overlap: Overlap): Promise<Cast> {
     await sleep(1_000)
     await type(owner, await prepare(owner, 'volume restore', cast, overlap))
     await comeToRest(owner, cast)
+    // Without it, the discard would be refused whatever it meets.
+    await owner.must('volume backup', keeper)
   }
   return cast
 }
