@@ -162,6 +162,7 @@ it('prunes what is forgotten, and notices a damaged pack', async () => {
   rmSync(join(repository.path, 'snapshots', await take()))
   sh('rm large')
   const snapshot = await take()
+  sh(`echo garbled >locks/${'a'.repeat(64)}`, repository.path)
   await restic.prune(repository, 1e9, signal)
   expect(sh('find data -size +1000k', repository.path)).toBe('')
   expect(await restic.check(repository, signal)).toBeUndefined()
