@@ -1,5 +1,5 @@
-import { join } from 'node:path'
-import { containsSystemState, directoryOf, isSystemState } from '../core/model/volumes.ts'
+import { dirname, join } from 'node:path'
+import { containsSystemState, defaultStorage, directoryOf, isSystemState } from '../core/model/volumes.ts'
 import { readDataDiskRecords } from '../os/install/data-disk-store.ts'
 import { hostPathsFile } from '../os/install/host-paths.ts'
 import { persistentNames, persistentPaths, systemPaths } from '../os/model/layout.ts'
@@ -14,6 +14,8 @@ export async function rememberHostPaths(root: string, mounted: readonly string[]
   const disks = (await readDataDiskRecords(root)).map(({ mount }) => mount)
   const dataIn = async (path: string): Promise<readonly string[]> => {
     if (isSystemState(path) || path.split('/').some((name) => directoryOf(name).volume !== '')) return []
+    // The files beside the volumes are those of k3s.
+    if (path === dirname(defaultStorage)) return dataIn(defaultStorage)
     if (containsSystemState(path)) {
       const names = await namesIn(join(root, path))
       return (await Promise.all(names.map((name) => dataIn(join(path, name))))).flat()

@@ -314,6 +314,7 @@ describe('the data of volumes', () => {
     ]
     for (const one of [...data, ...rest, '/persist/binds/etc/db', '/var/lib/rancher/k3s/agent'])
       machine.file(`${one}/rows`, '')
+    machine.file('/var/lib/rancher/k3s/muster-starts', '')
     await rememberHostPaths(machine.root, data.with(2, '/var/lib'))
     await rememberHostPaths(machine.root, rest)
     await guardReset(machine.root)
