@@ -136,6 +136,17 @@ it.each([
   expect(await restic.snapshot([job, job], { signal }).catch(() => [])).toHaveLength(count)
 })
 
+it('gives up immediately if a pack does not fit', async () => {
+  standIn(
+    'restic',
+    `echo 'Save(<data/629ee964bd>) returned error, retrying after 1s: write tmp: no space left on device' >&2; sleep 900`,
+  )
+  for (const more of [{}, { pause: { users: [], seconds: 600 } }])
+    await expect(
+      restic.snapshot([job], { signal: AbortSignal.timeout(patience.timeout), ...more }),
+    ).rejects.toThrow('no space left on device')
+})
+
 it('clones a volume exactly (with a plain copy, which every file system has)', async () => {
   const clone = join(top, 'clone')
   standIn('cp', 'exec $real "$@" --reflink=auto')
@@ -151,6 +162,7 @@ it('prunes what is forgotten, and notices a damaged pack', async () => {
   rmSync(join(repository.path, 'snapshots', await take()))
   sh('rm large')
   const snapshot = await take()
+  sh(`echo garbled >locks/${'a'.repeat(64)}`, repository.path)
   await restic.prune(repository, 1e9, signal)
   expect(sh('find data -size +1000k', repository.path)).toBe('')
   expect(await restic.check(repository, signal)).toBeUndefined()

@@ -120,6 +120,7 @@ export function kubernetesOf(machine: Machine): Kubernetes {
       : {
           list: async () => [],
           others: async () => [],
+          mountedPaths: async () => [],
           inspect: async () => ({ missing: [], orphaned: [] }),
           publish: nothing,
         },
