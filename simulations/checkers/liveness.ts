@@ -137,6 +137,10 @@ function beforeCharter(world: World): HealedCore {
   // Too many for any founding, and nobody can tell that they do not exist.
   if (plan.faults.some((fault) => fault.kind === 'lie' && fault.how === 'overdraw'))
     return { kind: 'excused', why: 'a liar has invented machines' }
+  // It counts as holding that plan for as long as its connection lasts, and a lie ends without a restart.
+  const hasReplayer = plan.faults.some((fault) => fault.kind === 'lie' && fault.how === 'replay')
+  if (hasReplayer && plan.strangers?.some(({ founds }) => founds) && world.machines.some(waitsForPlan))
+    return { kind: 'excused', why: "a liar has passed on the strangers' plan as its own" }
   const lost = world.machines.some(
     (machine) => machine.boots > 0 && (machine.life > 0 || machine.disk.document === undefined),
   )
@@ -155,17 +159,18 @@ function beforeCharter(world: World): HealedCore {
   return { kind: 'core', machines: everybody }
 }
 
+function waitsForPlan({ core }: Machine): boolean {
+  const founding = core?.view().founding
+  return founding?.kind === 'waiting' && founding.waiting.for === 'plan'
+}
+
 /** Why `auto` may found nothing; undefined: it must. `lost`: a machine has another identity than at its first start. */
 function autoObstacle({ plan, machines }: World, lost: boolean): string | undefined {
   const { nodes, faults, controlPlane } = plan
   // The healing leaves out copies, which may speak another version for ever.
   if (machines.some(({ index, boots }) => index >= nodes && boots > 0))
     return 'auto waits for a copied machine'
-  const isTold = ({ core }: Machine): boolean => {
-    const founding = core?.view().founding
-    return founding?.kind === 'waiting' && founding.waiting.for === 'plan'
-  }
-  if (machines.some(isTold)) return 'auto was told of a cluster whose disks are gone'
+  if (machines.some(waitsForPlan)) return 'auto was told of a cluster whose disks are gone'
   if (lost && !faults.some(({ kind }) => kind === 'start-without'))
     return 'auto waits for a machine whose disk is gone'
   if (faults.some((fault) => fault.kind === 'lie' && fault.how === 'smother'))

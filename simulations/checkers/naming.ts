@@ -54,12 +54,11 @@ export function namingChecker(world: () => World, violations: Violations): Watch
       pending.set(machine.index, [...others, { peer, code, turns: 0 }])
     },
     // It was admitted since, and whoever is busy learns both in one turn.
-    delivered: (_serial, from, to) => {
-      const waiting = pending.get(to.index)
+    admitted: ({ index }, id) => {
+      const waiting = pending.get(index)
       if (waiting === undefined) return
-      const id = from.identity?.id
       pending.set(
-        to.index,
+        index,
         waiting.filter(({ peer, code }) => peer !== id || !endWithAdmission.has(code)),
       )
     },

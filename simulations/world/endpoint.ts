@@ -29,6 +29,7 @@ export interface NetworkTold {
   delivered(serial: number, from: number, to: number, message: Message): void
   dropped(serial: number, from: number, to: number, why: string): void
   refused(index: number, peer: NodeId, code: RefusalCode): void
+  admitted(index: number, peer: NodeId): void
   /** Whether one is a server, the other an agent that can use another server, and they are not both voters. */
   hasChoice(a: number, b: number): boolean
 }

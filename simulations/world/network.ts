@@ -507,6 +507,7 @@ export class SimulatedNetwork {
   #announce(index: number, other: number): void {
     const peer = this.#links[index]?.get(other)
     if (peer === undefined) return
+    this.#told.admitted(index, peer)
     const { path, relay } = this.#taken.get(pairKey(index, other)) ?? {}
     const route = {
       ...(path === undefined ? {} : { path }),

@@ -25,6 +25,10 @@ export function overheard(
     dropped: (serial, from, to, why) => {
       if (machines[from] !== undefined && machines[to] !== undefined) watch.dropped(serial, from, to, why)
     },
+    admitted: (index, peer) => {
+      const machine = machines[index]
+      if (machine !== undefined) watch.admitted(machine, peer)
+    },
     refused: (index, peer, code) => {
       const machine = machines[index]
       if (machine !== undefined) watch.refused(machine, peer, code)

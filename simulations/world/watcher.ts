@@ -27,6 +27,8 @@ export interface Watcher {
   dropped?(serial: number, from: number, to: number, why: string): void
   /** A machine refuses a peer: because of its version, or for an invalid frame. */
   refused?(machine: Machine, peer: NodeId, code: RefusalCode): void
+  /** A machine gets a connection to a peer. */
+  admitted?(machine: Machine, peer: NodeId): void
   /** A machine has carried out all effects of a turn. */
   settled?(machine: Machine): void
   /** A step of k3s is about to be carried out on this machine. */
@@ -62,6 +64,7 @@ export function together(watchers: readonly Watcher[]): Required<Watcher> {
   const delivered = all('delivered')
   const dropped = all('dropped')
   const refused = all('refused')
+  const admitted = all('admitted')
   const settled = all('settled')
   const stepping = all('stepping')
   const k3s = all('k3s')
@@ -104,6 +107,9 @@ export function together(watchers: readonly Watcher[]): Required<Watcher> {
     },
     refused: (machine, peer, code) => {
       for (const tell of refused) tell(machine, peer, code)
+    },
+    admitted: (machine, peer) => {
+      for (const tell of admitted) tell(machine, peer)
     },
     settled: (machine) => {
       for (const tell of settled) tell(machine)
