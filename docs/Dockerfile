@@ -150,5 +150,6 @@ RUN sed -i 's/^Components: main$/& non-free-firmware/' /etc/apt/sources.list.d/d
       tzdata \
       tzdata-legacy \
       udev \
+      xfsprogs \
  && apt-get clean \
  && rm -rf /var/lib/apt/lists/*

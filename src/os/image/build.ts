@@ -19,10 +19,10 @@ import { unusableContent } from './unusable-content.ts'
 import { writeOutputs } from './write-outputs.ts'
 import { paddedConfig } from './media.ts'
 import { openSecrets } from './open-secrets.ts'
-import { type Recipe, unusedPaths } from './packages.ts'
+import { type Recipe, unusedPathsOf } from './packages.ts'
 import { withHeartbeat } from './progress.ts'
 import { efiFiles, kernelsOf } from './root/boot-parts.ts'
-import { checkContract, describeViolations } from './root/contract.ts'
+import { checkContract, describeViolations, missingForXfsIn } from './root/contract.ts'
 import { trimRoot } from './root/left-out.ts'
 import { openRoot, parseFrom } from './root/open-root.ts'
 import type { Root } from './root/root.ts'
@@ -188,8 +188,13 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const missing = keys === undefined ? [] : missingForEncryption(root)
     if (missing.length > 0)
       say(`warning: this image cannot unlock an encrypted disk: its root has no ${missing.join(', ')}`)
+    const withoutXfs = missingForXfsIn(root)
+    if (withoutXfs.length > 0)
+      say(
+        `warning: this image installs ext4, and cannot upgrade a machine with XFS: its root lacks ${withoutXfs.join(', ')}`,
+      )
     await stage('root', async () => {
-      trimRoot(root, typeof options.root === 'string' ? [] : unusedPaths)
+      trimRoot(root, typeof options.root === 'string' ? [] : unusedPathsOf(options.root.packages))
       const additions = {
         ...options,
         agent,
@@ -213,7 +218,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const [loader, live] = [at(imageFiles.loader), at(liveFile)]
     await stage('entries', async () => {
       const make = (mode: BootMode, own?: Partial<UkiParts>): Buffer => {
-        const osRelease = entryRelease(mode, version, k3s?.version)
+        const osRelease = entryRelease(mode, version, k3s?.version, withoutXfs.length === 0)
         const commandLine = commandLineOf(mode, verity, kernelArguments, architecture)
         const parts = { ...boot, osRelease, commandLine, ...own }
         return keys ? signedUki(mode, parts, keys, missing.length === 0) : makeUki(parts)

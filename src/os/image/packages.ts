@@ -115,6 +115,8 @@ export const basePackages: readonly string[] = [
   'tpm2-tools',
   'tzdata',
   'udev',
+  // With it, volumes get a file system that has reflinks.
+  'xfsprogs',
 ]
 
 /** Lines for dpkg's configuration: what it does not unpack, and the exceptions. */
@@ -231,8 +233,19 @@ const wifiIncludes: readonly string[] = [
   ...['rtlwifi', 'rtw88', 'rtw89'].map((folder) => `/lib/firmware/${folder}/*`),
 ]
 
-/** Paths that an image leaves out of a default root, because nothing in it needs them. */
-export const unusedPaths: readonly RegExp[] = [
+/** Paths that an image leaves out of a default root with these additional packages, because nothing in it needs them. */
+export function unusedPathsOf(packages: readonly string[]): readonly RegExp[] {
+  return packages.length === 0 ? [...unusedPaths, ...scrubDependencies] : unusedPaths
+}
+
+/** xfsprogs brings 70 MB of Python and ICU for its online check. An additional package may need them too. */
+const scrubDependencies: readonly RegExp[] = [
+  /^usr\/(bin|lib|share)\/(python3|py3|pdb3|pydoc3|pygettext3)/,
+  /^usr\/lib\/\w+-linux-gnu\/libicu/,
+  /^usr\/sbin\/xfs_(scrub|protofile)/,
+]
+
+const unusedPaths: readonly RegExp[] = [
   /^usr\/share\/doc\/[^/]+\/(?!copyright$)./,
   /^usr\/share\/(man|info|locale|lintian|i18n|perl|perl5|debconf|mime|zoneinfo\/right|polkit-1|applications|pixmaps)\/./,
   // Only `lspci` and clients of SNMP would read these.

@@ -55,6 +55,7 @@ export const maskedUnits: readonly string[] = [
   'man-db.timer',
   'e2scrub_all.timer',
   'e2scrub_reap.service',
+  'xfs_scrub_all.timer',
   'ldconfig.service',
   'systemd-firstboot.service',
   'systemd-hwdb-update.service',

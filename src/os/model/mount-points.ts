@@ -6,13 +6,13 @@ import { partitionNames, systemPaths } from './layout.ts'
 /** Where a running machine mounts its partitions. */
 export type MountPoint = typeof systemPaths.config | typeof systemPaths.persistent | typeof systemPaths.esp
 
-/** Which partition belongs to a place, and the type of its file system as the kernel names it. */
+/** Which partition belongs to a place, and the types that its file system may have, as the kernel names them. */
 export const mountPoints: Readonly<
-  Record<MountPoint, { readonly partition: string; readonly type: string }>
+  Record<MountPoint, { readonly partition: string; readonly types: readonly string[] }>
 > = {
-  [systemPaths.config]: { partition: partitionNames.config, type: 'ext4' },
-  [systemPaths.persistent]: { partition: partitionNames.persistent, type: 'ext4' },
-  [systemPaths.esp]: { partition: partitionNames.esp, type: 'vfat' },
+  [systemPaths.config]: { partition: partitionNames.config, types: ['ext4'] },
+  [systemPaths.persistent]: { partition: partitionNames.persistent, types: ['ext4', 'xfs'] },
+  [systemPaths.esp]: { partition: partitionNames.esp, types: ['vfat'] },
 }
 
 /** What is mounted in a place. */
@@ -25,7 +25,7 @@ export interface MountState {
 
 /** Reads what the kernel says in `/proc/self/mountinfo` (proc(5)) about a place. */
 export function mountState(mountinfo: string, path: MountPoint, isAnyType = false): MountState {
-  const { type } = mountPoints[path]
+  const { types } = mountPoints[path]
   // The last of several mounts in one place counts.
   const line = mountinfo.split('\n').findLast((each) => each.split(' ')[4] === path)
   if (line === undefined) return { fault: 'nothing is mounted there', readOnly: false }
@@ -33,7 +33,10 @@ export function mountState(mountinfo: string, path: MountPoint, isAnyType = fals
   const [found = '', , options = ''] = device.split(' ')
   const readOnly = [own.split(' ')[5] ?? '', options].some((list) => list.split(',').includes('ro'))
   return {
-    fault: isAnyType || found === type ? '' : `the file system mounted there is ${found}, not ${type}`,
+    fault:
+      isAnyType || types.includes(found)
+        ? ''
+        : `the file system mounted there is ${found}, not ${types.join(' or ')}`,
     readOnly,
   }
 }

@@ -1,6 +1,7 @@
 import { k3sMark, k3sVersionName, kernelParameters, levelName } from './layout.ts'
 import { parseRelease } from './os-release.ts'
 import { readSections, sectionContent, usedBytes } from './pe.ts'
+import { xfsMark } from './xfs.ts'
 
 // Reads what a unified kernel image says of itself: its os-release and kernel command line.
 
@@ -55,6 +56,11 @@ export function k3sVersionOf(file: Uint8Array): string {
   const release = textOf(file, '.osrel') ?? ''
   const hasK3s = release.split('\n').includes(k3sMark)
   return parseRelease(release).get(k3sVersionName) ?? (hasK3s ? 'unknown' : '')
+}
+
+/** Whether the image that a UKI starts can mount XFS, from the UKI or its first `ukiHeadBytes`. */
+export function supportsXfs(file: Uint8Array): boolean {
+  return (textOf(file, '.osrel') ?? '').split('\n').includes(xfsMark)
 }
 
 /** A value on the kernel command line of a UKI; empty if there is none. */

@@ -276,7 +276,7 @@ describe('a look at a machine', () => {
       '/efi': ['', false],
     })
     expect(await looked({ '/config': 'ext4', '/persist': 'tmpfs' })).toMatchObject({
-      '/persist': ['the file system mounted there is tmpfs, not ext4', true],
+      '/persist': ['the file system mounted there is tmpfs, not ext4 or xfs', true],
       '/efi': ['nothing is mounted there', true],
     })
     // Mounted by hand after the initrd went on without it: k3s' data are in memory all the same.

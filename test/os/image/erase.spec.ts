@@ -126,6 +126,7 @@ it('is done by the next boot, before the data are mounted, and only when it was 
   const steps =
     /^case \$mode in\n(?: {2}.*\n)*? {2}installed\)\n[^]*?^esac$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
   const stubs = `mount_ext4() { echo "$1"; }
+mount_persistent() { echo muster-persistent; }
 bind() { :; }; put_machine_id() { :; }; warn() { echo "$*"; }; cat() { :; }
 erase() { echo erase; exit; }`
   const boot = (): readonly string[] =>

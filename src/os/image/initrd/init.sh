@@ -283,6 +283,20 @@ mount_ext4() {
   return 1
 }
 
+# XFS has no check at boot: the kernel replays its log, and refuses a damaged one. xfs_repair may discard files, so it is
+# left to a person.
+mount_persistent() {
+  device=$(device_of muster-persistent)
+  if [ "$(dd if="$device" bs=4096 count=1 2>/dev/null | head -c 4)" != XFSB ]; then
+    mount_ext4 muster-persistent /persist rw
+    return
+  fi
+  modprobe xfs 2>/dev/null
+  mount -t xfs -o noatime "$device" "$top/persist" && return 0
+  warn "muster-persistent ($device) cannot be mounted as XFS"
+  return 1
+}
+
 bind() {
   # This fails on a full disk if the directory does not exist yet. Then there is no data that could be lost.
   mkdir -p "$1" "$top$2" || { warn "$2 is not persistent: its directory cannot be created"; return; }
@@ -357,7 +371,7 @@ case $mode in
     mkdir -p -m 0700 $top/config/state
     bind $top/config/state /var/lib/muster
     # Pods open devices and run setuid programs here, for example Rook's.
-    if mount_ext4 muster-persistent /persist rw; then
+    if mount_persistent; then
       for path in $(cat /etc/muster/persistent); do bind "$top/persist$path" "$path"; done
     else
       warn "k3s will not start: /persist cannot be mounted. It has not been reformatted; booting without it"

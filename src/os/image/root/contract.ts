@@ -1,3 +1,4 @@
+import { missingForXfs } from '../../model/xfs.ts'
 import { architectureOf, findLibrary, librariesOf, linkageOf } from '../elf.ts'
 import { efiArchitecture } from '../pe.ts'
 import { applets } from '../stages/initrd.ts'
@@ -101,6 +102,16 @@ export function checkContract(root: Root, architecture: Architecture = 'x86_64')
     ),
     ...checkInitrdPrograms(root, lacks),
   ]
+}
+
+/** What a root that keeps the contract lacks for XFS. Without it, its machines get ext4. */
+export function missingForXfsIn(root: Root): readonly string[] {
+  const [kernel] = kernelsOf(root)
+  return missingForXfs({
+    kernelRelease: kernel?.release ?? '',
+    hasDriver: kernel !== undefined && modulesOf(root, kernel).has('xfs'),
+    hasProgram: (name) => findProgram(root, name) !== undefined,
+  })
 }
 
 type Lacks = (what: string, ...from: Package) => Violation

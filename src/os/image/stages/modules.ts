@@ -69,6 +69,8 @@ const onDemand: readonly string[] = [
   ...['atkbd', 'i8042', 'hyperv_keyboard', 'virtio_input', 'xen_kbdfront'],
   // Screens: the firmware's framebuffer, and those of virtual machines that have none.
   ...['simpledrm', 'simplefb', 'virtio_gpu', 'xen_fbfront'],
+  // The data partition of newer installations.
+  'xfs',
   // An encrypted disk, and the TPM that unlocks it.
   'dm_crypt',
   'xts',
