@@ -4,6 +4,7 @@ import type { EncodedGpt, GptExtent } from '../model/gpt.ts'
 import { decodeGpt, encodeGpt, primaryTable } from '../model/gpt.ts'
 import {
   configPaths,
+  espLabel,
   espPaths,
   loaderPaths,
   imageFiles,
@@ -332,7 +333,8 @@ class Installation {
     const { disk } = this.#components
     const { backupEntries, backupHeader, protectiveMbr, primaryEntries, primaryHeader } = this.#table
     const batches: readonly (readonly GptExtent[])[] = [
-      [backupEntries, backupHeader],
+      [backupEntries],
+      [backupHeader],
       [protectiveMbr, primaryEntries],
       [primaryHeader],
     ]
@@ -362,8 +364,7 @@ class Installation {
   ): Promise<void> {
     const { disk, fileSystems } = this.#components
     const partition = this.#partition(name)
-    // A label on FAT has at most 11 characters.
-    const label = type === 'vfat' ? 'MUSTER-ESP' : name
+    const label = type === 'vfat' ? espLabel : name
     const size =
       volume === undefined
         ? { bytes: partition.bytes, sectorBytes: disk.sectorBytes }

@@ -1,21 +1,29 @@
 import type { DiskGeometry, Gpt } from '../model/gpt.ts'
 import { tableRegions } from '../model/gpt.ts'
-import type { FoundTable } from '../model/table-state.ts'
-import { findTable } from '../model/table-state.ts'
+import { edgeBytes } from '../model/partitions.ts'
+import type { FoundTable, TableBytes } from '../model/table-state.ts'
+import { findTable, isLostTable } from '../model/table-state.ts'
 import type { DiskRegion, DiskTarget } from '../ports.ts'
 
 export type ReadableDisk = Pick<DiskTarget, 'read'> & DiskGeometry
 
 /** Looks for a partition table at both ends of a disk. */
 export async function readTableState(disk: ReadableDisk): Promise<FoundTable> {
+  return findTable(await readEnds(disk), disk)
+}
+
+/** Whether a disk was muster's, and its table is unreadable although nobody has erased it. */
+export async function hasLostTable(disk: ReadableDisk): Promise<boolean> {
+  if (disk.sizeBytes < edgeBytes + disk.sectorBytes) return false
+  return isLostTable(await readEnds(disk), await disk.read(edgeBytes, disk.sectorBytes), disk)
+}
+
+async function readEnds(disk: ReadableDisk): Promise<TableBytes> {
   const { primary, backup } = tableRegions(disk)
-  return findTable(
-    {
-      primary: await disk.read(primary.offset, primary.bytes),
-      backup: await disk.read(backup.offset, backup.bytes),
-    },
-    disk,
-  )
+  return {
+    primary: await disk.read(primary.offset, primary.bytes),
+    backup: await disk.read(backup.offset, backup.bytes),
+  }
 }
 
 /** The partition table, or its copy if the first is damaged. Only for a disk that is known to be ours. */

@@ -5,7 +5,7 @@ import { headBytes, unmarkedData } from '../model/unmarked-data.ts'
 import type { DiskTarget, InstallerComponents } from '../ports.ts'
 import { isEncrypted } from '../secure/luks-header.ts'
 import { findInstallation } from './inspect.ts'
-import { readTableState } from './read-table.ts'
+import { hasLostTable, readTableState } from './read-table.ts'
 
 /** Facts about every disk, including what its partition table shows. A disk that cannot be read has no installation. */
 export async function surveyDisks(installer: InstallerComponents): Promise<readonly DiskFacts[]> {
@@ -16,9 +16,7 @@ export async function surveyDisks(installer: InstallerComponents): Promise<reado
       isReadable ? withDisk(installer, disk.path, 'read', read).catch(() => undefined) : undefined
     const found = await inspect(findInstallation)
     const showsNothing = disk.signatures.length === 0 && disk.table === ''
-    const unmarked = showsNothing
-      ? await inspect(async (target) => unmarkedData(await target.read(0, headBytes)))
-      : undefined
+    const unmarked = showsNothing ? await inspect(findUnmarked) : undefined
     facts.push({
       ...disk,
       signatures: unmarked === undefined ? disk.signatures : [unmarked],
@@ -30,6 +28,16 @@ export async function surveyDisks(installer: InstallerComponents): Promise<reado
     })
   }
   return facts
+}
+
+/** Names what a disk without any signature may hold; undefined if it is empty. */
+async function findUnmarked(disk: DiskTarget): Promise<string | undefined> {
+  try {
+    if (await hasLostTable(disk)) return 'a damaged partition table of muster'
+    return unmarkedData(await disk.read(0, Math.min(headBytes, disk.sizeBytes)))
+  } catch {
+    return 'something unreadable'
+  }
 }
 
 async function readDataLabel(disk: DiskTarget): Promise<DataDiskLabel | undefined> {

@@ -1,3 +1,5 @@
+import { mkdtemp, rmdir, stat } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { fieldsOf, parseJson } from '../../core/model/json.ts'
 import {
@@ -7,7 +9,8 @@ import {
   type StoredVolume,
   storeDirectory,
 } from '../../core/model/volumes.ts'
-import { exists, isFile, namesIn, readIfThere } from '../../system/files.ts'
+import type { RunProgram } from '../../core/ports.ts'
+import { namesIn, readIfThere, unlessMissing } from '../../system/files.ts'
 import { sha256 } from '../../system/sha256.ts'
 import { dataPartitionPrefix } from '../model/data-disks.ts'
 import {
@@ -17,12 +20,14 @@ import {
   persistentPaths,
   systemPaths,
 } from '../model/layout.ts'
+import { edgeBytes } from '../model/partitions.ts'
 import type { ResetLevel } from '../model/reset-level.ts'
 import { isBelow } from '../model/wanted-mounts.ts'
-import type { DiskRegion } from '../ports.ts'
+import { isXfs } from '../model/xfs.ts'
+import type { DiskRegion, DiskTarget, InstallerComponents } from '../ports.ts'
 import { createInstaller } from '../wiring/installer.ts'
 import { hostPathsFile, readHostPaths } from './host-paths.ts'
-import { readTable, regionOf } from './read-table.ts'
+import { hasLostTable, readTable, regionOf } from './read-table.ts'
 import { withDisk } from './survey-disks.ts'
 
 // Finds the data of volumes without an agent, before something erases it.
@@ -50,14 +55,8 @@ export function isErasedBy(level: ResetLevel, path: string): boolean {
 
 /** On the running system. */
 export async function volumesOnMachine(root: string, top: string = root): Promise<readonly StoredVolume[]> {
-  const files: Files = {
-    names: (path) => namesIn(join(top, path)),
-    read: (path) => readIfThere(join(top, path)),
-    kindOf: async (path) =>
-      (await isFile(join(top, path))) ? 'file' : (await exists(join(top, path))) ? 'other' : undefined,
-  }
   return volumesIn(
-    files,
+    filesBelow(top),
     listIn(await readIfThere(join(root, systemPaths.config, listFile))),
     await readHostPaths(root),
   )
@@ -85,56 +84,115 @@ function markOf({ claim, path }: StoredVolume): string {
   return sha256(`${claim} ${basename(path)}`).slice(0, 16)
 }
 
-/** On a disk that is not mounted. If it is muster's and cannot be inspected, the disk itself is listed. */
-export async function volumesOnDisk(device: string): Promise<readonly StoredVolume[]> {
-  const installer = createInstaller()
-  const [config, system, data] = await withDisk(installer, device, 'read', async (disk) => {
-    // A disk without a readable table must still be installable.
-    const table = await readTable(disk).catch(() => undefined)
-    if (table === undefined) return []
-    const { name = dataPartitionPrefix } =
-      table.partitions.find((one) => one.name.startsWith(dataPartitionPrefix)) ?? {}
-    return [partitionNames.config, partitionNames.persistent, name].map((one) => regionOf(table, one, disk))
-  })
+/** On a disk that is not mounted. If it may be muster's and cannot be inspected, the disk itself is listed. */
+export async function volumesOnDisk(
+  device: string,
+  installer: InstallerComponents = createInstaller(),
+): Promise<readonly StoredVolume[]> {
   const whole: StoredVolume = { claim: device, kind: 'disk', path: device }
-  if (data) return [whole]
-  if (system === undefined) return []
+  const layout = await withDisk(installer, device, 'read', (disk) =>
+    layoutOf(disk).catch(() => 'unknown' as const),
+  )
+  if (layout === 'none') return []
+  if (layout === 'unknown') return [whole]
+  const { run } = installer
+  const { config, system, hasXfs } = layout
   let isDamaged = false
-  const ask = async ({ offset }: DiskRegion, verb: string, path: string): Promise<string> => {
-    const { exitCode, stdout, stderr } = await installer.run(
+  const onDamage = (): void => void (isDamaged = true)
+  const configFiles = config && ext4Files(run, device, config, onDamage)
+  const listed = listIn<LocalVolume>(await configFiles?.read(listFile))
+  const hostPaths = listIn<string>(await configFiles?.read(hostPathsFile))
+  const search = (files: Files): Promise<readonly StoredVolume[]> =>
+    volumesIn(asMounted(files), listed, hostPaths)
+  const found = hasXfs
+    ? await withXfs(run, device, system, search).catch(() => (onDamage(), []))
+    : await search(ext4Files(run, device, system, onDamage))
+  return isDamaged ? [...found, whole] : found
+}
+
+interface Layout {
+  readonly config: DiskRegion | undefined
+  readonly system: DiskRegion
+  readonly hasXfs: boolean
+}
+
+/** Where a disk may have volumes. A data disk does not say where it was mounted, so it is unknown. Throws ERR_DISK. */
+async function layoutOf(disk: DiskTarget): Promise<Layout | 'none' | 'unknown'> {
+  // No partition of muster begins earlier.
+  if (disk.sizeBytes <= edgeBytes) return 'none'
+  const table = await readTable(disk)
+  if (table === undefined) return (await hasLostTable(disk)) ? 'unknown' : 'none'
+  if (table.partitions.some(({ name }) => name.startsWith(dataPartitionPrefix))) return 'unknown'
+  const system = regionOf(table, partitionNames.persistent, disk)
+  if (system === undefined) return 'none'
+  const hasXfs = isXfs(await disk.read(system.offset, disk.sectorBytes))
+  return { config: regionOf(table, partitionNames.config, disk), system, hasXfs }
+}
+
+/** The files of the persistent partition, by the paths that they have on a running machine. */
+function asMounted(files: Files): Files {
+  const locate = async (path: string): Promise<string> => {
+    if (isBelow(path, systemPaths.persistent)) return join('/', path.slice(systemPaths.persistent.length))
+    return (await files.kindOf(path)) ? path : join('/', persistentNames.binds, path)
+  }
+  return {
+    names: async (path) => files.names(await locate(path)),
+    read: async (path) => files.read(await locate(path)),
+    kindOf: async (path) => files.kindOf(await locate(path)),
+  }
+}
+
+function filesBelow(top: string): Files {
+  return {
+    names: (path) => namesIn(join(top, path)),
+    read: (path) => readIfThere(join(top, path)),
+    kindOf: async (path) => {
+      const status = await unlessMissing(stat(join(top, path)))
+      return status && (status.isFile() ? 'file' : 'other')
+    },
+  }
+}
+
+/** Only the kernel reads files on XFS. It writes nothing, and does not replay the log. Throws if anything is unreadable. */
+async function withXfs<T>(
+  run: RunProgram,
+  device: string,
+  { offset, bytes }: DiskRegion,
+  work: (files: Files) => Promise<T>,
+): Promise<T> {
+  await using undo = new AsyncDisposableStack()
+  const top = undo.adopt(await mkdtemp(join(tmpdir(), 'muster-volumes-')), rmdir)
+  const options = `ro,norecovery,nouuid,nodev,nosuid,noexec,loop,offset=${offset},sizelimit=${bytes}`
+  const { exitCode, stderr } = await run(['mount', '-t', 'xfs', '-o', options, device, top])
+  if (exitCode !== 0) throw new Error(stderr)
+  undo.defer(async () => void (await run(['umount', top])))
+  return await work(filesBelow(top))
+}
+
+function ext4Files(run: RunProgram, device: string, { offset }: DiskRegion, onDamage: () => void): Files {
+  const ask = async (verb: string, path: string): Promise<string> => {
+    const { exitCode, stdout, stderr } = await run(
       ['debugfs', '-c', '-R', `${verb} "${path}"`, `${device}?offset=${offset}`],
       { environment: { LC_ALL: 'C' } },
     )
     // debugfs exits with 0 after most errors.
-    isDamaged ||=
-      exitCode !== 0 ||
-      stderr
-        .split('\n')
-        .some((line) => !/^$|^debugfs \d|catastrophic mode|File not found|not a directory/.test(line))
+    const isHarmless = (line: string): boolean =>
+      /^$|^debugfs \d|catastrophic mode|File not found|not a directory/.test(line)
+    if (exitCode !== 0 || !stderr.split('\n').every(isHarmless)) onDamage()
     return stdout
   }
-  const askAbout = async (verb: string, path: string): Promise<string> =>
-    isBelow(path, systemPaths.persistent)
-      ? ask(system, verb, join('/', path.slice(systemPaths.persistent.length)))
-      : (await ask(system, verb, path)).trim() || ask(system, verb, join('/', persistentNames.binds, path))
-  const files: Files = {
+  return {
     // A line is /INODE/MODE/USER/GROUP/NAME/SIZE/, and a deleted entry has the inode 0.
     names: async (path) =>
-      (await askAbout('ls -p', path))
+      (await ask('ls -p', path))
         .split('\n')
         .flatMap((line) => (line.startsWith('/0/') ? [] : (line.split('/')[5] ?? []))),
-    read: (path) => askAbout('cat', path),
+    read: (path) => ask('cat', path),
     kindOf: async (path) => {
-      const type = /Type: (\w+)/.exec(await askAbout('stat', path))?.[1]
+      const type = /Type: (\w+)/.exec(await ask('stat', path))?.[1]
       return type === 'regular' ? 'file' : type === undefined ? undefined : 'other'
     },
   }
-  const found = await volumesIn(
-    files,
-    listIn(config && (await ask(config, 'cat', listFile))),
-    listIn(config && (await ask(config, 'cat', hostPathsFile))),
-  )
-  return isDamaged ? [...found, whole] : found
 }
 
 function listIn<Item>(text = ''): readonly Item[] {

@@ -36,6 +36,9 @@ export const kernelParameters = {
   key: 'muster.key',
 } as const
 
+/** Label of the boot partition's file system. On FAT, it has at most 11 characters. */
+export const espLabel = 'MUSTER-ESP'
+
 /** Line in the os-release of the boot entries of an image with a real k3s, which needs more memory than its double. */
 export const k3sMark = 'MUSTER_K3S=yes'
 

@@ -1,5 +1,6 @@
 import type { DiskGeometry, Gpt, GptExtent } from './gpt.ts'
 import { decodeGpt, encodeGpt, isProtectiveMbr } from './gpt.ts'
+import { espLabel } from './layout.ts'
 
 // Who owns a disk, according to its partition table. The copy at its end can survive when another system takes the
 // disk: it counts only if nothing else is at the beginning.
@@ -46,6 +47,23 @@ export function findTable({ primary, backup }: TableBytes, disk: DiskGeometry): 
   const isForeign = missing.flat().some((part) => compareExtent(primary, part, sectorBytes) === 'foreign')
   if (isForeign) return { kind: 'stale', table }
   return { kind: 'cut', table, missing: missing.filter((batch) => batch.length > 0) }
+}
+
+/**
+ * Whether a disk was muster's, and its table is unreadable although nobody has erased it: both copies are damaged, or an
+ * enclosure shows other sectors. Whatever erases a table (a reset, the installer, wipefs) clears the signatures of the first
+ * and the last sector, and an installation sets them only when one copy is complete.
+ * @param firstPartition the first sector of where muster's first partition begins
+ */
+export function isLostTable(ends: TableBytes, firstPartition: Uint8Array, disk: DiskGeometry): boolean {
+  const { primary, backup } = ends
+  const signatures = [...primary.subarray(510, 512), ...backup.subarray(-disk.sectorBytes).subarray(0, 8)]
+  if (signatures.every((byte) => byte === 0) || findTable(ends, disk).kind !== 'none') return false
+  return (
+    [primary, backup].some((end) =>
+      /muster-(persistent|data-)/.test(new TextDecoder('utf-16le').decode(end)),
+    ) || new TextDecoder('latin1').decode(firstPartition).includes(espLabel)
+  )
 }
 
 /** What is in the place of an extent: the extent, part of it with zeroes where sectors are missing, or something else. */

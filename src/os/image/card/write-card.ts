@@ -8,7 +8,7 @@ import { sha256 } from '../../../system/sha256.ts'
 import { card, cardPartitions } from '../../model/card.ts'
 import { freshEntryName } from '../../model/entry-name.ts'
 import { encodeGpt } from '../../model/gpt.ts'
-import { espPaths, imageFiles, loaderPaths } from '../../model/layout.ts'
+import { espLabel, espPaths, imageFiles, loaderPaths } from '../../model/layout.ts'
 import { loaderConfig } from '../../model/loader-settings.ts'
 import type { ImageManifest } from '../../model/manifest.ts'
 import { asGptPartitions, edgeBytes, type PlannedPartition } from '../../model/partitions.ts'
@@ -47,7 +47,7 @@ export async function writeCard(output: string, content: CardContent): Promise<v
     await using file = await open(unfinished, 'w', config === undefined ? 0o644 : 0o600)
     const geometry = { sizeBytes: setup.offset + setup.bytes + edgeBytes, sectorBytes: card.sectorBytes }
     await file.truncate(geometry.sizeBytes)
-    await writeFat(unfinished, esp, ['-F', '32', '-s', '8', '-n', 'MUSTER-ESP'], epochSeconds, [
+    await writeFat(unfinished, esp, ['-F', '32', '-s', '8', '-n', espLabel], epochSeconds, [
       ...firmware,
       // Not at the fallback path: U-Boot would start it from there, and skip its script.
       [loaderPaths(manifest.architecture)[1], read(imageFiles.loader)],
