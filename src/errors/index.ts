@@ -534,6 +534,11 @@ const catalogue = {
     hint: "Build it with `--secure-boot` and this machine's keys, or with keys from `muster image keys --replaces`. Nothing was written.",
     exitCode: 1,
   },
+  ERR_IMAGE_FILE_SYSTEM: {
+    message: "Version {version} of the image cannot mount XFS, which holds this machine's data.",
+    hint: 'Build the image with muster 0.5.0 or later, from a root with xfsprogs and the kernel module xfs (docs/reference/root-contract.md). Nothing was written.',
+    exitCode: 1,
+  },
   ERR_ENCRYPTION: {
     message: 'The disk cannot be encrypted: {detail}.',
     hint: 'See the requirements in docs/guides/secure-boot.md, or remove `install.encrypt`. Nothing was written.',

@@ -1,3 +1,4 @@
+import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { exists, readIfThere } from './files.ts'
 import { machineMarks } from './machine-marks.ts'
@@ -32,7 +33,9 @@ export async function dataDiskFaults(root: string): Promise<readonly DataDiskFau
   const mountinfo = await readIfThere(join(root, '/proc/self/mountinfo'))
   for (const { name, partition, mount } of mounted) {
     const isAttached = await exists(join(root, '/sys/class/block', partition))
-    const what = isAttached ? mountinfo && mountFault(mountinfo, mount) : 'was disconnected'
+    const what = isAttached
+      ? (mountinfo && mountFault(mountinfo, mount)) || (await accessFault(join(root, mount)))
+      : 'was disconnected'
     if (what)
       all.push({
         message: `the data disk "${name}" ${what}`,
@@ -52,6 +55,14 @@ export function topMount(mountinfo: string, mount: string): readonly string[] | 
     .split('\n')
     .map((line) => line.split(' '))
     .findLast((each) => each[4] === escaped)
+}
+
+/** XFS does not become read-only after an error: it stays mounted, and fails every access. */
+function accessFault(path: string): Promise<string | undefined> {
+  return stat(path).then(
+    () => undefined,
+    (error: NodeJS.ErrnoException) => (error.code === 'EIO' ? 'has failed' : undefined),
+  )
 }
 
 function mountFault(mountinfo: string, mount: string): string | undefined {

@@ -57,6 +57,7 @@ export const testPackages: Packages = {
   'tinyproxy-bin': 'tinyproxy',
   'tpm2-tools': 'tpm2',
   'util-linux-extra': 'fincore',
+  xfsprogs: 'mkfs.xfs',
   xorriso: 'xorriso',
   'xz-utils': 'xz',
   'zbar-tools': 'zbarimg',

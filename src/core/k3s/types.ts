@@ -143,7 +143,7 @@ export const offTexts: Readonly<Record<OffReason, { readonly message: string; re
   },
   DataUnreachable: {
     message: '/persist could not be mounted at boot: k3s stays off until it is mounted',
-    hint: 'Repair the disk (`e2fsck -y /dev/disk/by-partlabel/muster-persistent`, or `/dev/mapper/muster-persistent` if it is encrypted) and reboot. For details, see `journalctl -k -g muster`.',
+    hint: 'Repair /dev/disk/by-partlabel/muster-persistent (/dev/mapper/muster-persistent if it is encrypted) and reboot: with `xfs_repair` if `lsblk -f` shows xfs, and with `e2fsck -y` if it shows ext4. For details, see `journalctl -k -g muster`.',
   },
   DataDiskUnavailable: {
     message: 'a data disk is not mounted',

@@ -1058,7 +1058,7 @@ export const conditionCatalogue = {
         reasons: ['DataUnreachable'],
         cause: '`/persist` could not be mounted at boot.',
         action:
-          'Run `e2fsck -y /dev/disk/by-partlabel/muster-persistent` and reboot. On an encrypted disk, the device is `/dev/mapper/muster-persistent`.',
+          'Repair `/dev/disk/by-partlabel/muster-persistent` and reboot: with `xfs_repair` if `lsblk -f` shows xfs, and with `e2fsck -y` if it shows ext4. On an encrypted disk, the device is `/dev/mapper/muster-persistent`.',
       },
       {
         status: 'false',

@@ -3,6 +3,7 @@ import { encodeRecipes, recipeOf, recipesSection } from '../../components/netboo
 import { levelMax } from '../../core/model/level.ts'
 import { kernelParameters, levelName, netbootFile } from '../../os/model/layout.ts'
 import type { Architecture, ImageManifest } from '../../os/model/manifest.ts'
+import { xfsMark } from '../../os/model/xfs.ts'
 import { sha256 } from '../../system/sha256.ts'
 
 // Small images with everything a real one has, except a signature: a hash tree of one level, and unified kernel images as
@@ -32,6 +33,8 @@ export interface SmallImageParts {
   readonly loader: Uint8Array
   /** The protocol level that it claims to support; by default that of this muster, which lab hosts run. */
   readonly level?: number | undefined
+  /** Whether it claims to support XFS. */
+  readonly hasXfs?: boolean | undefined
   /** Whether `installed.efi` says how to rebuild the other boot entries, which network boot needs. */
   readonly hasRecipes?: boolean
 }
@@ -49,7 +52,7 @@ export function smallImage(parts: SmallImageParts): SmallImage {
   const root = Buffer.concat([padded, Buffer.alloc(blockBytes, 'verity superblock'), tree])
   const entry = (mode: string, name: string, more: readonly Section[] = []): Buffer =>
     smallUki(
-      `ID=debian\nVERSION_ID="12"\nIMAGE_ID=${name}\nIMAGE_VERSION=${version}\n${levelName}=${parts.level ?? levelMax}\n`,
+      `ID=debian\nVERSION_ID="12"\nIMAGE_ID=${name}\nIMAGE_VERSION=${version}\n${levelName}=${parts.level ?? levelMax}\n${parts.hasXfs === true ? `${xfsMark}\n` : ''}`,
       [
         `${kernelParameters.mode}=${mode}`,
         `${kernelParameters.root}=${imageId}`,

@@ -11,6 +11,7 @@ import {
   systemPaths,
 } from '../../os/model/layout.ts'
 import { kernelParameterOf } from '../../os/model/uki.ts'
+import { isXfs } from '../../os/model/xfs.ts'
 import { takeNextEntry } from '../machine/boot.ts'
 import { diskPath, partitionsOf, readDisk, slotsOf } from '../machine/disk.ts'
 import { isTopOfTree } from '../machine/small-image.ts'
@@ -118,7 +119,13 @@ async function mountRoot(root: string, slot: string): Promise<string> {
   )
   const ext4 = 'noatime,errors=remount-ro,noinit_itable'
   await mountPartition(partitionNames.config, join(top, systemPaths.config), 'ext4', `${ext4},nosuid,nodev`)
-  await mountPartition(partitionNames.persistent, join(top, systemPaths.persistent), 'ext4', ext4)
+  const { offset: start = 0 } =
+    partitionsOf(root).find(({ name }) => name === partitionNames.persistent) ?? {}
+  // The hosts share a kernel, and one's disk may be a copy of another's.
+  const [type, options] = isXfs(readDisk(root, start, blockBytes))
+    ? ['xfs', 'noatime,nouuid']
+    : ['ext4', ext4]
+  await mountPartition(partitionNames.persistent, join(top, systemPaths.persistent), type, options)
   await bind(join(top, systemPaths.config, configPaths.state), '/var/lib/muster')
   for (const path of persistentPaths) await bind(join(top, systemPaths.persistent, path), path)
   await bind(join(root, systemPaths.esp), systemPaths.esp)

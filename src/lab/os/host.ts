@@ -18,7 +18,7 @@ import { stage } from './files.ts'
 
 const power = ownCgroups + embeddedText(new URL('power.sh', import.meta.url))
 
-/** EXT4_IOC_SHUTDOWN, and its flag EXT4_GOING_FLAGS_NOLOGFLUSH, of linux/ext4.h. */
+/** EXT4_IOC_SHUTDOWN, and its flag EXT4_GOING_FLAGS_NOLOGFLUSH, of linux/ext4.h. XFS has the same numbers. */
 const shutdown = { request: 0x80_04_58_7d, withoutFlush: 2 }
 
 /** Boots the host, or starts its agent if it is up. Returns immediately. */

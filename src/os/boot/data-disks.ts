@@ -6,6 +6,7 @@ import { errorText, MusterError } from '../../errors/index.ts'
 import type { DataDiskFault, DataDiskState } from '../../system/data-disk-state.ts'
 import { readDataDiskState } from '../../system/data-disk-state.ts'
 import { readDataDiskRecords, saveDataDiskRecord } from '../install/data-disk-store.ts'
+import { installedFileSystem } from '../install/data-file-system.ts'
 import { openEncryptedDisk } from '../install/encrypted-disk.ts'
 import { formatDataDisk } from '../install/format-data-disk.ts'
 import { surveyDisks, withDisk } from '../install/survey-disks.ts'
@@ -186,7 +187,9 @@ export class DataDisks {
             key,
             header: await installer.openPlatform(root).makeHeader({ key, passphrase, label: record.name }),
           }
-    await withDisk(installer, path, 'claim', (disk) => formatDataDisk(disk, record, volume))
+    await withDisk(installer, path, 'claim', (disk) =>
+      formatDataDisk(disk, record, volume, installedFileSystem(root)),
+    )
     await saveDataDiskRecord(root, record.name, { ...record, isFormatted: true })
   }
 

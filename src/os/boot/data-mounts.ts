@@ -53,14 +53,17 @@ export async function hasErrors({ run }: Machine, device: string): Promise<boole
   return /^(Filesystem state:.*(errors|not clean)|Journal errno:)/m.test(stdout)
 }
 
-/** Checks a file system, and mounts it in place of the cover. */
+/** Mounts a file system in place of the cover. ext4 is checked first; XFS replays its log when it is mounted. */
 export async function mountDataDisk(machine: Machine, device: string, mount: string): Promise<void> {
+  const { stdout } = await machine.run(['wipefs', '--noheadings', '--output', 'TYPE', device])
+  const isXfs = stdout.trim() === 'xfs'
   // Exit codes below 4 say that everything was repaired.
-  await tool(machine, ['e2fsck', '-p', device], { codeMax: 3 })
+  if (!isXfs) await tool(machine, ['e2fsck', '-p', device], { codeMax: 3 })
+  const options = isXfs ? ['-t', 'xfs', '-o', 'noatime'] : ['-t', 'ext4', '-o', 'noatime,errors=remount-ro']
   const path = under(machine.root, mount)
   await tool(machine, ['umount', '--lazy', path])
   try {
-    await tool(machine, ['mount', '-t', 'ext4', '-o', 'noatime,errors=remount-ro', device, path])
+    await tool(machine, ['mount', ...options, device, path])
   } catch (error) {
     await coverMountPoint(machine, mount)
     throw error

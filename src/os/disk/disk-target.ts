@@ -10,6 +10,7 @@ import { volumeSectorBytes } from '../model/layout.ts'
 import type { DiskMode, DiskRegion, DiskTarget, NewFileSystem } from '../ports.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
 import { mke2fsCommand } from './mke2fs.ts'
+import { mkfsXfsCommand } from './mkfs-xfs.ts'
 
 /** Enough to make a file system on a slow disk. Its inode tables take most of the time. */
 const makeTimeoutMs = 10 * 60_000
@@ -117,9 +118,19 @@ class FileDiskTarget implements DiskTarget {
   async makeFileSystem(region: DiskRegion, { type, label, key, fill }: NewFileSystem): Promise<void> {
     await this.flush()
     if (key !== undefined) {
-      if (type === 'vfat') throw new TypeError('only ext4 and ext2 are encrypted')
-      const command = mke2fsCommand(type, label, volumeSectorBytes, 'root_owner=0:0')
-      await this.#unclaimed(() => this.#onVolume(region, key, command, fill))
+      if (type === 'vfat') throw new TypeError('vfat is never encrypted')
+      const command =
+        type === 'xfs'
+          ? await this.#mkfsXfs(label)
+          : mke2fsCommand(type, label, volumeSectorBytes, 'root_owner=0:0')
+      await this.#unclaimed(() =>
+        this.#onVolume(region, key, (device) => this.#format(device, command, type, fill)),
+      )
+      return this.flush()
+    }
+    if (type === 'xfs') {
+      const command = await this.#mkfsXfs(label)
+      await this.#unclaimed(() => this.#onLoop(region, (device) => this.#format(device, command, type, fill)))
       return this.flush()
     }
     const kibibytes = Math.floor(region.bytes / 1_024)
@@ -146,7 +157,11 @@ class FileDiskTarget implements DiskTarget {
     )
     if (fill !== undefined)
       await this.#unclaimed(() =>
-        this.#mounted(['-o', `loop,offset=${region.offset},sizelimit=${region.bytes}`, this.path], fill),
+        this.#mounted(
+          type,
+          ['-o', `loop,offset=${region.offset},sizelimit=${region.bytes}`, this.path],
+          fill,
+        ),
       )
     await this.flush()
   }
@@ -166,7 +181,7 @@ class FileDiskTarget implements DiskTarget {
   }
 
   /** Releases the claim while a program runs that needs its own, as every mkfs does. */
-  async #unclaimed(work: () => Promise<void>): Promise<void> {
+  async #unclaimed(work: () => Promise<unknown>): Promise<void> {
     const isClaimed = this.#claim !== undefined
     await this.#claim?.close()
     this.#claim = undefined
@@ -174,39 +189,67 @@ class FileDiskTarget implements DiskTarget {
     if (isClaimed) this.#claim = await claimDevice(this.path)
   }
 
-  /** Runs a command with the device that encrypts a region as its last argument. */
+  #mkfsXfs(label: string): Promise<readonly string[]> {
+    return guarded(this.path, () => mkfsXfsCommand(this.#run, label))
+  }
+
+  async #format(
+    device: string,
+    command: readonly string[],
+    type: string,
+    fill: NewFileSystem['fill'],
+  ): Promise<void> {
+    await this.#tool([...command, device])
+    if (fill !== undefined) await this.#mounted(type, [device], fill)
+  }
+
+  /** Works with a device that has only the region. */
+  async #onLoop({ offset, bytes }: DiskRegion, work: (device: string) => Promise<void>): Promise<void> {
+    const limits = [`--offset=${offset}`, `--sizelimit=${bytes}`]
+    const device = await this.#tool(['losetup', '--find', '--show', ...limits, this.path])
+    try {
+      await work(device)
+    } finally {
+      await this.#tool(['losetup', '--detach', device])
+    }
+  }
+
+  /** Works with the device that encrypts a region. */
   async #onVolume(
     region: DiskRegion,
     key: Uint8Array,
-    command: readonly string[],
-    fill: NewFileSystem['fill'],
+    work: (device: string) => Promise<void>,
   ): Promise<void> {
     const name = `muster-install-${process.pid}`
     const table = cryptTable(this.path, region, Buffer.from(key).toString('hex'))
     await this.#tool(['dmsetup', 'create', name], table)
     try {
-      await this.#tool([...command, `/dev/mapper/${name}`])
-      if (fill !== undefined) await this.#mounted([`/dev/mapper/${name}`], fill)
+      await work(`/dev/mapper/${name}`)
     } finally {
       await this.#tool(['dmsetup', 'remove', '--retry', name])
     }
   }
 
-  async #mounted(source: readonly string[], work: (directory: string) => Promise<void>): Promise<void> {
+  async #mounted(
+    type: string,
+    source: readonly string[],
+    work: (directory: string) => Promise<void>,
+  ): Promise<void> {
     const directory = await mkdtemp(join(tmpdir(), 'muster-data-'))
     try {
-      await this.#tool(['mount', '-t', 'ext4', ...source, directory])
+      await this.#tool(['mount', '-t', type, ...source, directory])
       await using mount = new AsyncDisposableStack()
-      mount.defer(() => this.#tool(['umount', directory]))
+      mount.defer(async () => void (await this.#tool(['umount', directory])))
       await work(directory)
     } finally {
       await rmdir(directory).catch(() => undefined)
     }
   }
 
-  async #tool(argv: readonly string[], input = ''): Promise<void> {
-    const { exitCode, stderr } = await this.#run(argv, { timeoutMs: makeTimeoutMs, input })
+  async #tool(argv: readonly string[], input = ''): Promise<string> {
+    const { exitCode, stdout, stderr } = await this.#run(argv, { timeoutMs: makeTimeoutMs, input })
     if (exitCode !== 0) throw new Error(`${argv[0]} failed: ${stderr.trim()}`)
+    return stdout.trim()
   }
 }
 

@@ -4,6 +4,7 @@ import { dataPartitionPrefix } from '../model/data-disks.ts'
 import { encodeGpt } from '../model/gpt.ts'
 import { luksHeaderBytes, partitionTypes } from '../model/layout.ts'
 import { asGptPartitions } from '../model/partitions.ts'
+import { type DataFileSystem, xfsBytesMin } from '../model/xfs.ts'
 import type { DiskTarget } from '../ports.ts'
 import type { Volume } from '../secure/volume.ts'
 import { eraseEdges, repairTable } from './partition-table.ts'
@@ -12,13 +13,14 @@ import { readTableState } from './read-table.ts'
 const mebibyte = 2 ** 20
 
 /**
- * Gives a disk one partition with an empty ext4. The table comes first, so that after a power loss the disk is either
+ * Gives a disk one partition with an empty file system. The table comes first, so that after a power loss the disk is either
  * still empty or has the UUID of its record, and can be formatted again. Throws ERR_DISK.
  */
 export async function formatDataDisk(
   disk: DiskTarget,
   { name, uuid }: Pick<DataDiskRecord, 'name' | 'uuid'>,
   volume: Volume | undefined,
+  fileSystem: DataFileSystem,
 ): Promise<void> {
   const found = await readTableState(disk)
   const existing = found.kind === 'none' ? undefined : found.table.partitions.find(({ id }) => id === uuid)
@@ -50,10 +52,11 @@ export async function formatDataDisk(
     }
   }
   await eraseEdges(disk, region)
-  if (volume === undefined) return disk.makeFileSystem(region, { type: 'ext4', label: name })
+  const type = region.bytes < xfsBytesMin ? 'ext4' : fileSystem
+  if (volume === undefined) return disk.makeFileSystem(region, { type, label: name })
   await disk.write(region.offset, volume.header)
   await disk.makeFileSystem(
     { offset: region.offset + luksHeaderBytes, bytes: region.bytes - luksHeaderBytes },
-    { type: 'ext4', label: name, key: volume.key },
+    { type, label: name, key: volume.key },
   )
 }

@@ -9,6 +9,7 @@ import type { BootFacts, EntryFacts, ImagePlace, SlotsState } from '../model/slo
 import { isInstalledEntry, partitionOf } from '../model/slots.ts'
 import type { UkiFacts } from '../model/uki.ts'
 import { readUki, ukiHeadBytes } from '../model/uki.ts'
+import type { DataFileSystem } from '../model/xfs.ts'
 import type { BootEntries, DiskRegion, DiskTarget, TextFile } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { isEncrypted, readToken } from '../secure/luks-header.ts'
@@ -30,6 +31,8 @@ export interface InstalledComponents extends KeptRecords {
   readonly manifests?: TextFile
   /** Left out: the machine boots any image. */
   readonly security?: BootSecurity
+  /** Of the machine's data. Default: ext4. */
+  readonly fileSystem?: DataFileSystem
 }
 
 /** What was found on the disk. All of it is re-read each time. */

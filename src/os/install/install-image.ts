@@ -15,11 +15,12 @@ import {
 } from '../model/layout.ts'
 import { loaderConfig } from '../model/loader-settings.ts'
 import type { Architecture, FileDigest, ImageManifest } from '../model/manifest.ts'
-import type { ExtraPartition, RequestedPartitions, PlannedPartition } from '../model/partitions.ts'
+import type { RequestedPartitions, PlannedPartition } from '../model/partitions.ts'
 import { asGptPartitions, planPartitions } from '../model/partitions.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { encodeReceipt } from '../model/receipt.ts'
 import { encodeRecords, noRecords, withTrial } from '../model/records.ts'
+import type { DataFileSystem } from '../model/xfs.ts'
 import type { DiskTarget, FileSystemImage, FileSystemImages, NewFile, NewFileSystem } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { sha256 } from '../../system/sha256.ts'
@@ -76,6 +77,8 @@ export interface InstallInit extends MachineIdentity {
   readonly installer: string
   /** Left out: the disk is not encrypted. */
   readonly encryption?: DiskEncryption | undefined
+  /** Of the persistent partition. Default: ext4. */
+  readonly fileSystem?: DataFileSystem
   /** Writes the first files of the persistent partition. */
   readonly fillData?: NewFileSystem['fill']
   readonly onProgress: OnProgress
@@ -163,6 +166,7 @@ class Installation {
       installer: init.installer,
       fingerprint,
       configDigest: digestOf(init.cloudConfig),
+      ...(init.fileSystem === 'xfs' && { fileSystem: init.fileSystem }),
     }
   }
 
@@ -274,10 +278,9 @@ class Installation {
 
   async #makeData(moved: (bytes: number) => void): Promise<void> {
     const { disk } = this.#components
-    const persistent: ExtraPartition = {
+    const persistent = {
       name: partitionNames.persistent,
-      bytes: 0,
-      fileSystem: 'ext4',
+      fileSystem: this.#init.fileSystem ?? 'ext4',
       label: 'muster-data',
     }
     const { wishes, encryption, fillData: fill } = this.#init
@@ -296,7 +299,7 @@ class Installation {
     await this.#writeContent(partition, encryptedImage(encryption.persistent), moved)
     await disk.makeFileSystem(
       { offset: partition.offset + luksHeaderBytes, bytes: partition.bytes - luksHeaderBytes },
-      { type: 'ext4', label: persistent.label, key: encryption.persistent.key, fill },
+      { type: persistent.fileSystem, label: persistent.label, key: encryption.persistent.key, fill },
     )
   }
 

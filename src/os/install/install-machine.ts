@@ -17,6 +17,7 @@ import { closing } from '../../system/disposable.ts'
 import { version } from '../../version.ts'
 import type { DiskFacts } from '../model/disk-facts.ts'
 import type { BootSecurity } from './admit-entry.ts'
+import { chooseFileSystem } from './data-file-system.ts'
 import { asErasable } from './erasable.ts'
 import type { CloudConfigFile, InstallInit, MachineIdentity } from './install-image.ts'
 import { digestOf, installImage } from './install-image.ts'
@@ -248,6 +249,7 @@ async function installOn(
   }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
   encryption?: DiskEncryption,
 ): Promise<InstallReceipt> {
+  const fileSystem = options.fileSystem ?? (await chooseFileSystem(installer.run, image, say))
   await using disk = closing(await installer.openDisk(path, 'claim'))
   const hasRemains = encryption !== undefined && (await wasUsed(disk))
   if (hasRemains)
@@ -262,6 +264,7 @@ async function installOn(
       cloudConfig,
       machineId: randomBytes(16).toString('hex'),
       ...identity,
+      fileSystem,
       fillData,
       newGuid: randomUUID,
       installer: version,

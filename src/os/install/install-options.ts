@@ -1,3 +1,4 @@
+import { fieldsOf } from '../../core/model/json.ts'
 import type { ExtraPartition, RequestedPartitions } from '../model/partitions.ts'
 import type { RuleViolation, Rule } from '../../config/index.ts'
 import { isObject, textOf } from '../../core/model/json.ts'
@@ -26,6 +27,8 @@ export interface InstallOptions {
   /** `tpm`: configuration, identity and data are encrypted. */
   readonly encrypt: 'tpm' | 'none'
   readonly partitions: RequestedPartitions
+  /** Of the persistent partition and the data disks. Left out: XFS where that is possible. */
+  readonly fileSystem?: 'ext4'
   /** What the machine does after the installation. */
   readonly afterwards: 'reboot' | 'poweroff' | 'nothing'
 }
@@ -111,6 +114,7 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
         recoveryBytes: wishes.recoveryBytes ?? recovery.bytes,
         extra: readExtra(install['extra-partitions'], encrypt, no),
       },
+      ...(fieldsOf(fieldsOf(install['partitions'])['persistent'])['fs'] === 'ext4' && { fileSystem: 'ext4' }),
       afterwards: afterwardsOf(install),
     },
   }
@@ -241,7 +245,12 @@ function readSizes(value: unknown, no: Refuse): Omit<RequestedPartitions, 'extra
     for (const key of Object.keys(partition)) {
       const isSo = key === 'fs' && partition[key] === (name === 'efi' ? 'vfat' : 'ext4')
       if (key !== 'size' && !isSo)
-        no(`partitions.${name}.${key}`, 'is not supported: only its size can be set')
+        no(
+          `partitions.${name}.${key}`,
+          name === 'persistent' && key === 'fs'
+            ? 'is not supported: set `ext4`, or omit it for XFS'
+            : 'is not supported: only its size can be set',
+        )
     }
     wishes[wish] = bytesOf(partition['size'])
   }

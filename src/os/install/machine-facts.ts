@@ -9,6 +9,7 @@ import { parseRunningSystem, type RunningSystem } from '../model/running-system.
 import type { InstallerComponents } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { securityOfMachine } from './boot-security.ts'
+import { installedFileSystem } from './data-file-system.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { requireMounted, requireWritable } from './mounted.ts'
 
@@ -81,7 +82,8 @@ export async function openInstalled(
       await disk.close()
       await lock?.release()
     }
-    return { ...recordsOfMachine(installer, root), disk, security, running, close }
+    const fileSystem = installedFileSystem(root)
+    return { ...recordsOfMachine(installer, root), disk, security, fileSystem, running, close }
   } catch (error) {
     await lock?.release()
     throw error

@@ -11,6 +11,7 @@ import type { ErrorCode } from '../../errors/index.ts'
 import { MusterError } from '../../errors/index.ts'
 import type { DiskRegion } from '../ports.ts'
 import { admitEntry } from './admit-entry.ts'
+import { requireMountable } from './data-file-system.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine, readRecords } from './inspect.ts'
 import { keepManifest } from './kept-manifests.ts'
@@ -97,6 +98,7 @@ export async function stepsToPrepare(
     entry: freshEntryName(version),
     discard: verdict.discard,
   }
+  await requireMountable(components.image, components.fileSystem)
   const admitted = await admitEntry(components.security, components.image, target.file)
   const writer = new ImageWriter({ ...components, image: admitted.image }, machine, target, init.chunkBytes)
   const note = async (): Promise<void> => {

@@ -13,6 +13,8 @@ export interface InstallReceipt {
   readonly fingerprint: string
   /** SHA-256 of the configuration that was installed, 64 hex digits. Undefined: an older version installed it. */
   readonly configDigest: string | undefined
+  /** Of the data. Left out: ext4. */
+  readonly fileSystem?: 'xfs'
 }
 
 /** What makes two installations the same one: the image and the configuration. */
@@ -39,7 +41,17 @@ export function parseReceipt(text: string): InstallReceipt | undefined {
     return undefined
   if (typeof installer !== 'string' || typeof fingerprint !== 'string') return undefined
   const digest = typeof configDigest === 'string' ? configDigest : undefined
-  return { format, version, imageId, epoch, diskId, installer, fingerprint, configDigest: digest }
+  const receipt: InstallReceipt = {
+    format,
+    version,
+    imageId,
+    epoch,
+    diskId,
+    installer,
+    fingerprint,
+    configDigest: digest,
+  }
+  return 'fileSystem' in value && value.fileSystem === 'xfs' ? { ...receipt, fileSystem: 'xfs' } : receipt
 }
 
 /** Whether an installation is what this install media would make again. */

@@ -72,7 +72,9 @@ describe('a server whose persistent partition could not be mounted', () => {
     const status = statusOf(statusInputOf(site, { k3s: observation }))
     expect(status.waiting).toEqual([])
     expect(why(status, 0)).toEqual([
-      expect.stringMatching(/^K3sReady: \/persist could not be mounted.*`e2fsck -y .*muster-persistent`/),
+      expect.stringMatching(
+        /^K3sReady: \/persist could not be mounted.*muster-persistent.*`xfs_repair`.*`e2fsck -y`/,
+      ),
     ])
   })
 })

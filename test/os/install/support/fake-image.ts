@@ -29,6 +29,7 @@ export interface FakeImageOptions {
   /** How many of them are the same in all images. */
   readonly commonBlocks?: number
   readonly level?: number
+  readonly hasXfs?: boolean
 }
 
 /** An image whose bytes follow from its version. */
@@ -39,9 +40,11 @@ export function fakeImage({
   blocks = 5,
   commonBlocks = 0,
   level,
+  hasXfs,
 }: FakeImageOptions): FakeImage {
   const image = smallImage({
     level,
+    hasXfs,
     version,
     epoch,
     architecture,
