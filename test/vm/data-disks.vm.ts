@@ -25,7 +25,7 @@ const fileOf = (lab: VmLab, name: string) => join(lab.state.directory, name)
 const holdsText = (path: string) => spawnSync('grep', ['-qaF', planted, path]).status === 0
 
 function makeDisks(lab: VmLab): void {
-  for (const [name, mebibytes] of Object.entries({ large: 256, spare: 256, small: 64 })) {
+  for (const [name, mebibytes] of Object.entries({ large: 640, spare: 640, small: 64 })) {
     writeFileSync(fileOf(lab, name), '')
     truncateSync(fileOf(lab, name), mebibytes * 2 ** 20)
   }
@@ -53,6 +53,7 @@ describe.skipIf(isSkipped)(`data disks${skipNote}`, () => {
     expect(await run('muster machine disks')).toMatch(
       new RegExp(`large +the data disk "volumes", at ${volumes}`),
     )
+    expect(await run(`stat -f -c %T ${volumes} /srv/archive`)).toBe('xfs\next2/ext3\n')
     await run(`echo ${planted} | tee ${volumes}/text /srv/archive/text; sync`)
     expect(holdsText(fileOf(lab, 'large'))).toBe(true)
   })
@@ -109,7 +110,7 @@ describe.skipIf(isSkipped)(`data disks${skipNote}`, () => {
     await (
       await powerOn(lab, 'large', 'small')
     )(/"archive": \S+ is mounted/)
-    expect(await run(`ls ${volumes}; cat /srv/archive/text`)).toBe(`lost+found\n${planted}\n`)
+    expect(await run(`ls ${volumes}; cat /srv/archive/text`)).toBe(`${planted}\n`)
   })
 
   it('stop k3s when one is disconnected', async () => {
@@ -137,7 +138,7 @@ describe.skipIf(isSkipped)(`an encrypted machine${skipNote}`, () => {
     expect(log).toContain('install.disk (min_size: 4GB) matches /dev/vda')
     const copy = await run(`echo ${planted} >${volumes}/text; mount -o remount,ro ${volumes}
 tr -d '\\n' </config/keys/recovery | cryptsetup open --readonly --key-file - $(losetup -rf --show /dev/sda1) copy
-debugfs -c -R 'cat /text' /dev/mapper/copy; sync`)
+mkdir /run/copy; mount -t xfs -o ro,norecovery,nouuid /dev/mapper/copy /run/copy; cat /run/copy/text; sync`)
     expect(copy).toContain(planted)
     expect(holdsText(fileOf(lab, 'large'))).toBe(false)
   })

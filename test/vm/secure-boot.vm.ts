@@ -104,8 +104,10 @@ systemctl restart muster`)
     const input = readFileSync(inLab('operator.key'), 'utf8')
     const script = `umask 077; cat >/run/operator.key
 muster recovery-key $(hostname) --key /run/operator.key | tr -d '\\n' >/run/recovery; rm /run/operator.key
+fsfreeze --freeze /persist; fsfreeze --unfreeze /persist
 cryptsetup open --readonly --key-file /run/recovery $(losetup -rf --show /dev/vda6) copy
-debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetup close copy; losetup -D`
+mkdir /run/copy; mount -t xfs -o ro,norecovery,nouuid /dev/mapper/copy /run/copy
+cat /run/copy/opt/local-path-provisioner/text; umount /run/copy; cryptsetup close copy; losetup -D`
     expect(await lab.exec('m1', ['sh', '-ec', script], { input })).toMatchObject({ stdout: `${planted}\n` })
   })
 
@@ -156,7 +158,7 @@ debugfs -c -R 'cat /opt/local-path-provisioner/text' /dev/mapper/copy; cryptsetu
       shell('cat /etc/secret').catch(() => undefined),
     )
     expect(files).toBe(password)
-    expect(await shell('e2label /dev/mapper/muster-persistent')).toBe('muster-data\n')
+    expect(await shell('blkid -o value -s LABEL /dev/mapper/muster-persistent')).toBe('muster-data\n')
   })
 
   it('has no secret on its raw disk', async () => {

@@ -70,6 +70,8 @@ it.skipIf(isSkipped)(`an emulated worker keeps every row of its pod${skipNote}`,
       return status.match(/svclb-ledger\S* +1\/1/g)?.length === 2 || undefined
     })
     expect(await onWorker('stat --file-system --format=%T /sys/fs/cgroup')).toBe('cgroup2fs')
+    expect(await onWorker('stat --file-system --format=%T /persist')).toBe('xfs')
+    await onWorker('cd /var/lib/rancher; echo text >a; cp --reflink=always a b; rm a b')
     await kubectl('annotate pvc rows muster/backup-pause=2m')
 
     await step('a move to the worker', '1.0.0', async () =>
