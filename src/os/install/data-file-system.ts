@@ -6,17 +6,18 @@ import { MusterError } from '../../errors/index.ts'
 import { readIfPossible } from '../../system/files.ts'
 import { configPaths, imageFiles, systemPaths } from '../model/layout.ts'
 import { parseReceipt } from '../model/receipt.ts'
-import { supportsXfs, ukiHeadBytes } from '../model/uki.ts'
+import { supportsXfs } from '../model/uki.ts'
 import { type DataFileSystem, missingForXfs } from '../model/xfs.ts'
+import { loadFile } from './admit-entry.ts'
 import type { OpenImage } from './open-image.ts'
 
-/** The file system of a new installation's data. Logs why, if that is ext4 and the configuration has not asked for it. */
+/** The file system for the data of a new installation with this boot entry. Logs why, if that is ext4. */
 export async function chooseFileSystem(
   run: RunProgram,
-  image: OpenImage,
+  entry: Uint8Array,
   say: (line: string) => void,
 ): Promise<DataFileSystem> {
-  const missing = (await imageSupportsXfs(image)) ? await missingHere(run) : undefined
+  const missing = supportsXfs(entry) ? await missingHere(run) : undefined
   if (missing?.length === 0) return 'xfs'
   const cause = missing ? `the installer lacks ${missing.join(', ')}` : 'the image does not support XFS'
   say(`the data partition gets ext4, on which backups pause pods for longer: ${cause}`)
@@ -29,18 +30,15 @@ export function installedFileSystem(root: string): DataFileSystem {
   return parseReceipt(text ?? '')?.fileSystem ?? 'ext4'
 }
 
-/** Throws ERR_IMAGE_FILE_SYSTEM if the image could not mount a machine's data. */
-export async function requireMountable(image: OpenImage, fileSystem: DataFileSystem = 'ext4'): Promise<void> {
-  if (fileSystem === 'xfs' && !(await imageSupportsXfs(image)))
-    throw new MusterError('ERR_IMAGE_FILE_SYSTEM', { version: image.manifest.version })
-}
-
-/** Reads the boot entry to its end, where its digest is checked. */
-async function imageSupportsXfs(image: OpenImage): Promise<boolean> {
-  let head = Buffer.alloc(0)
-  for await (const chunk of image.open(imageFiles.installed))
-    if (head.length < ukiHeadBytes) head = Buffer.concat([head, chunk])
-  return supportsXfs(head)
+/** Throws ERR_IMAGE_FILE_SYSTEM if the image could not mount a machine's data. The returned one fetches no file twice. */
+export async function requireMountable(
+  source: OpenImage,
+  fileSystem: DataFileSystem = 'ext4',
+): Promise<OpenImage> {
+  if (fileSystem === 'ext4') return source
+  const { bytes, image } = await loadFile(source, imageFiles.installed)
+  if (!supportsXfs(bytes)) throw new MusterError('ERR_IMAGE_FILE_SYSTEM', { version: image.manifest.version })
+  return image
 }
 
 async function missingHere(run: RunProgram): Promise<readonly string[]> {

@@ -16,7 +16,7 @@ import { errorText, MusterError } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
 import { version } from '../../version.ts'
 import type { DiskFacts } from '../model/disk-facts.ts'
-import type { BootSecurity } from './admit-entry.ts'
+import { type BootSecurity, loadFile } from './admit-entry.ts'
 import { chooseFileSystem } from './data-file-system.ts'
 import { asErasable } from './erasable.ts'
 import type { CloudConfigFile, InstallInit, MachineIdentity } from './install-image.ts'
@@ -238,7 +238,7 @@ export async function installOnPath(
 async function installOn(
   installer: InstallerComponents,
   path: string,
-  image: OpenImage,
+  source: OpenImage,
   {
     options,
     cloudConfig,
@@ -249,7 +249,8 @@ async function installOn(
   }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
   encryption?: DiskEncryption,
 ): Promise<InstallReceipt> {
-  const fileSystem = options.fileSystem ?? (await chooseFileSystem(installer.run, image, say))
+  const { bytes: entry, image } = await loadFile(source, imageFiles.installed)
+  const fileSystem = options.fileSystem ?? (await chooseFileSystem(installer.run, entry, say))
   await using disk = closing(await installer.openDisk(path, 'claim'))
   const hasRemains = encryption !== undefined && (await wasUsed(disk))
   if (hasRemains)

@@ -98,8 +98,8 @@ export async function stepsToPrepare(
     entry: freshEntryName(version),
     discard: verdict.discard,
   }
-  await requireMountable(components.image, components.fileSystem)
-  const admitted = await admitEntry(components.security, components.image, target.file)
+  const mountable = await requireMountable(components.image, components.fileSystem)
+  const admitted = await admitEntry(components.security, mountable, target.file)
   const writer = new ImageWriter({ ...components, image: admitted.image }, machine, target, init.chunkBytes)
   const note = async (): Promise<void> => {
     await init.useSlot?.(machine.places[verdict.slot])

@@ -161,7 +161,7 @@ async function withXfs<T>(
   work: (files: Files) => Promise<T>,
 ): Promise<T> {
   await using undo = new AsyncDisposableStack()
-  const top = undo.adopt(await mkdtemp(join(tmpdir(), 'muster-volumes-')), rmdir)
+  const top = undo.adopt(await mkdtemp(join(tmpdir(), 'muster-xfs-')), rmdir)
   const options = `ro,norecovery,nouuid,nodev,nosuid,noexec,loop,offset=${offset},sizelimit=${bytes}`
   const { exitCode, stderr } = await run(['mount', '-t', 'xfs', '-o', options, device, top])
   if (exitCode !== 0) throw new Error(stderr)

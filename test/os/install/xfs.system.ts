@@ -180,7 +180,11 @@ describe.skipIf(obstacle !== '')(`XFS${skipNote(obstacle)}`, () => {
     must('mount', '-t', 'tmpfs', 'cover', at('srv'))
     using undo = new DisposableStack()
     undo.defer(() => void must('umount', at('srv')))
-    await mountDataDisk({ ...machine, run: runProgram }, disk, '/srv')
+    await mountDataDisk(
+      { root: machine.root, run: runProgram, say: machine.say, fetch: machine.fetch },
+      disk,
+      '/srv',
+    )
     machine.file('/sys/class/block/sdb1/size', '')
     machine.file(
       '/run/muster/data-disks.json',
