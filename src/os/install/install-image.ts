@@ -4,6 +4,7 @@ import type { EncodedGpt, GptExtent } from '../model/gpt.ts'
 import { decodeGpt, encodeGpt, primaryTable } from '../model/gpt.ts'
 import {
   configPaths,
+  espLabel,
   espPaths,
   loaderPaths,
   imageFiles,
@@ -14,11 +15,12 @@ import {
 } from '../model/layout.ts'
 import { loaderConfig } from '../model/loader-settings.ts'
 import type { Architecture, FileDigest, ImageManifest } from '../model/manifest.ts'
-import type { ExtraPartition, RequestedPartitions, PlannedPartition } from '../model/partitions.ts'
+import type { RequestedPartitions, PlannedPartition } from '../model/partitions.ts'
 import { asGptPartitions, planPartitions } from '../model/partitions.ts'
 import type { InstallReceipt } from '../model/receipt.ts'
 import { encodeReceipt } from '../model/receipt.ts'
 import { encodeRecords, noRecords, withTrial } from '../model/records.ts'
+import type { DataFileSystem } from '../model/xfs.ts'
 import type { DiskTarget, FileSystemImage, FileSystemImages, NewFile, NewFileSystem } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { sha256 } from '../../system/sha256.ts'
@@ -75,6 +77,8 @@ export interface InstallInit extends MachineIdentity {
   readonly installer: string
   /** Left out: the disk is not encrypted. */
   readonly encryption?: DiskEncryption | undefined
+  /** Of the persistent partition. Default: ext4. */
+  readonly fileSystem?: DataFileSystem
   /** Writes the first files of the persistent partition. */
   readonly fillData?: NewFileSystem['fill']
   readonly onProgress: OnProgress
@@ -162,6 +166,7 @@ class Installation {
       installer: init.installer,
       fingerprint,
       configDigest: digestOf(init.cloudConfig),
+      ...(init.fileSystem === 'xfs' && { fileSystem: init.fileSystem }),
     }
   }
 
@@ -273,10 +278,9 @@ class Installation {
 
   async #makeData(moved: (bytes: number) => void): Promise<void> {
     const { disk } = this.#components
-    const persistent: ExtraPartition = {
+    const persistent = {
       name: partitionNames.persistent,
-      bytes: 0,
-      fileSystem: 'ext4',
+      fileSystem: this.#init.fileSystem ?? 'ext4',
       label: 'muster-data',
     }
     const { wishes, encryption, fillData: fill } = this.#init
@@ -295,7 +299,7 @@ class Installation {
     await this.#writeContent(partition, encryptedImage(encryption.persistent), moved)
     await disk.makeFileSystem(
       { offset: partition.offset + luksHeaderBytes, bytes: partition.bytes - luksHeaderBytes },
-      { type: 'ext4', label: persistent.label, key: encryption.persistent.key, fill },
+      { type: persistent.fileSystem, label: persistent.label, key: encryption.persistent.key, fill },
     )
   }
 
@@ -332,7 +336,8 @@ class Installation {
     const { disk } = this.#components
     const { backupEntries, backupHeader, protectiveMbr, primaryEntries, primaryHeader } = this.#table
     const batches: readonly (readonly GptExtent[])[] = [
-      [backupEntries, backupHeader],
+      [backupEntries],
+      [backupHeader],
       [protectiveMbr, primaryEntries],
       [primaryHeader],
     ]
@@ -362,8 +367,7 @@ class Installation {
   ): Promise<void> {
     const { disk, fileSystems } = this.#components
     const partition = this.#partition(name)
-    // A label on FAT has at most 11 characters.
-    const label = type === 'vfat' ? 'MUSTER-ESP' : name
+    const label = type === 'vfat' ? espLabel : name
     const size =
       volume === undefined
         ? { bytes: partition.bytes, sectorBytes: disk.sectorBytes }

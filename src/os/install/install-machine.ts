@@ -16,7 +16,8 @@ import { errorText, MusterError } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
 import { version } from '../../version.ts'
 import type { DiskFacts } from '../model/disk-facts.ts'
-import type { BootSecurity } from './admit-entry.ts'
+import { type BootSecurity, loadFile } from './admit-entry.ts'
+import { chooseFileSystem } from './data-file-system.ts'
 import { asErasable } from './erasable.ts'
 import type { CloudConfigFile, InstallInit, MachineIdentity } from './install-image.ts'
 import { digestOf, installImage } from './install-image.ts'
@@ -237,7 +238,7 @@ export async function installOnPath(
 async function installOn(
   installer: InstallerComponents,
   path: string,
-  image: OpenImage,
+  source: OpenImage,
   {
     options,
     cloudConfig,
@@ -248,6 +249,8 @@ async function installOn(
   }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
   encryption?: DiskEncryption,
 ): Promise<InstallReceipt> {
+  const { bytes: entry, image } = await loadFile(source, imageFiles.installed)
+  const fileSystem = options.fileSystem ?? (await chooseFileSystem(installer.run, entry, say))
   await using disk = closing(await installer.openDisk(path, 'claim'))
   const hasRemains = encryption !== undefined && (await wasUsed(disk))
   if (hasRemains)
@@ -262,6 +265,7 @@ async function installOn(
       cloudConfig,
       machineId: randomBytes(16).toString('hex'),
       ...identity,
+      fileSystem,
       fillData,
       newGuid: randomUUID,
       installer: version,
