@@ -363,10 +363,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       recoveryKeys: network.recoveryKeys,
       volumeExchange: network.volumes,
       guardReset: existsSync(join(root, machineMarks.boot))
-        ? async (mounted) => {
-            await (await import('./host-paths.ts')).rememberHostPaths(root, mounted)
-            return (await import('../os/install/reset.ts')).guardReset(root)
-          }
+        ? async (mounted) => (await import('../os/install/reset.ts')).guardReset(root, mounted)
         : undefined,
       openVolumes: process.env['PATH']
         ?.split(':')

@@ -4,7 +4,6 @@ import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { newNetwork } from '../../src/client/operator.ts'
-import { rememberHostPaths } from '../../src/components/host-paths.ts'
 import { newSecret, tokenOf, tokenPrimitives } from '../../src/components/keys.ts'
 import { rotated } from '../../src/core/token/key-schedule.ts'
 import { formatToken } from '../../src/core/token/text.ts'
@@ -315,9 +314,8 @@ describe('the data of volumes', () => {
     for (const one of [...data, ...rest, '/persist/binds/etc/db', '/var/lib/rancher/k3s/agent'])
       machine.file(`${one}/rows`, '')
     machine.file('/var/lib/rancher/k3s/muster-starts', '')
-    await rememberHostPaths(machine.root, data.with(2, '/var/lib'))
-    await rememberHostPaths(machine.root, rest)
-    await guardReset(machine.root)
+    await guardReset(machine.root, data.with(2, '/var/lib'))
+    await guardReset(machine.root, rest)
     expect((await agent.run(...words('--level', 'factory'))).stderr).toContain(
       `--accept-loss ${data.join()}\``,
     )

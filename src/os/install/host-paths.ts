@@ -1,6 +1,6 @@
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { fieldsOf, parseJson } from '../../core/model/json.ts'
-import { defaultStorage, directoryOf, systemDirectory } from '../../core/model/volumes.ts'
+import { containsSystemState, defaultStorage, directoryOf, isSystemState } from '../../core/model/volumes.ts'
 import { exists, namesIn, readIfThere } from '../../system/files.ts'
 import { JsonCache } from '../../system/json-cache.ts'
 import { configPaths, persistentNames, persistentPaths, systemPaths } from '../model/layout.ts'
@@ -14,24 +14,27 @@ export const hostPathsFile: string = join('/', configPaths.state, 'host-paths.js
 
 /** containerd keeps the runtime specification of each container here. */
 const bundles = '/run/k3s/containerd/io.containerd.runtime.v2.task/k8s.io'
-const ofKubernetes = ['/var/lib/kubelet', '/var/lib/cni', '/var/lib/rancher/k3s']
 
+/** Those that are remembered, and those of the running containers. @param mounted more, as the Kubernetes API has shown them */
 export async function readHostPaths(
   root: string,
+  mounted: readonly string[] = [],
   cache: JsonCache<readonly string[]> = cacheOf(root),
 ): Promise<readonly string[]> {
-  const paths = new Set(await cache.load())
-  for (const path of await writableMounts(root))
-    if (!paths.has(path) && mayHoldData(path) && (await persists(root, path))) paths.add(path)
+  const [paths, disks] = [new Set(await cache.load()), await dataDisks(root)]
+  for (const path of [...mounted, ...(await writableMounts(root))])
+    for (const data of paths.has(path) ? [] : await dataIn(root, path, disks)) paths.add(data)
   return [...paths]
 }
 
-export async function noteHostPaths(root: string): Promise<void> {
-  const cache = cacheOf(root)
+export async function noteHostPaths(root: string, mounted: readonly string[]): Promise<void> {
+  const [cache, disks] = [cacheOf(root), await dataDisks(root)]
   const kept: string[] = []
-  // A data disk may not be mounted yet.
-  for (const path of await readHostPaths(root, cache))
-    if ((await exists(join(root, path))) || (await isOnDataDisk(root, path))) kept.push(path)
+  // A data disk may not be mounted yet, and a new pod's directory not be created.
+  const mayAppear = (path: string): boolean =>
+    mounted.includes(path) || disks.some((mount) => isBelow(path, mount) || isBelow(mount, path))
+  for (const path of await readHostPaths(root, mounted, cache))
+    if (mayAppear(path) || (await exists(join(root, path)))) kept.push(path)
   if (kept.length > 0) await cache.save(kept)
 }
 
@@ -50,23 +53,22 @@ async function writableMounts(root: string): Promise<ReadonlySet<string>> {
   return sources
 }
 
-/** Not what Kubernetes itself mounts, a volume, or a view of the whole system. */
-function mayHoldData(path: string): boolean {
-  if (path === '/' || systemDirectory.test(path)) return false
-  if (path.split('/').some((name) => directoryOf(name).volume !== '')) return false
-  return (
-    isBelow(path, defaultStorage) || !ofKubernetes.some((own) => isBelow(path, own) || isBelow(own, path))
-  )
+/** The parts of a mounted path that persist, and are neither a volume nor the system's own state. */
+async function dataIn(root: string, path: string, disks: readonly string[]): Promise<readonly string[]> {
+  if (isSystemState(path) || path.split('/').some((name) => directoryOf(name).volume !== '')) return []
+  // The files beside the volumes are those of k3s.
+  if (path === dirname(defaultStorage)) return dataIn(root, defaultStorage, disks)
+  if (containsSystemState(path)) {
+    const names = await namesIn(join(root, path))
+    return (await Promise.all(names.map((name) => dataIn(root, join(path, name), disks)))).flat()
+  }
+  const { persistent } = systemPaths
+  const persists =
+    [persistent, ...persistentPaths, ...disks].some((top) => isBelow(path, top)) ||
+    (await exists(join(root, persistent, persistentNames.binds, path)))
+  return persists ? [path] : [...persistentPaths, ...disks].filter((top) => isBelow(top, path))
 }
 
-async function persists(root: string, path: string): Promise<boolean> {
-  return (
-    [systemPaths.persistent, ...persistentPaths].some((top) => isBelow(path, top)) ||
-    (await exists(join(root, systemPaths.persistent, persistentNames.binds, path))) ||
-    isOnDataDisk(root, path)
-  )
-}
-
-async function isOnDataDisk(root: string, path: string): Promise<boolean> {
-  return (await readDataDiskRecords(root)).some(({ mount }) => isBelow(path, mount) || isBelow(mount, path))
+async function dataDisks(root: string): Promise<readonly string[]> {
+  return (await readDataDiskRecords(root)).map(({ mount }) => mount)
 }

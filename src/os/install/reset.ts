@@ -123,9 +123,10 @@ export async function cancelReset(root: string): Promise<void> {
 /**
  * For the agent, which also sees the data disks, and comes before the initrd's `erase`. Returns why it has cancelled a
  * pending reset.
+ * @param mounted the paths that this node's pods have mounted writably since the last call
  */
-export async function guardReset(root: string): Promise<string | undefined> {
-  await noteHostPaths(root)
+export async function guardReset(root: string, mounted: readonly string[] = []): Promise<string | undefined> {
+  await noteHostPaths(root, mounted)
   const text = await readIfThere(join(root, systemPaths.config, configPaths.reset))
   const objection = await objectionTo(root, parseFlag(text ?? ''))
   if (objection !== undefined) await cancelReset(root)
