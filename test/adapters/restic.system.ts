@@ -1,4 +1,5 @@
 // Proves, with real restic and a real freezer, that odd files come back exactly, and that pods thaw whatever happens.
+import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -16,7 +17,6 @@ import { basename, dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { runProgram } from '../../src/adapters/exec.ts'
 import { Restic } from '../../src/adapters/volumes/restic.ts'
-import { hasOneTree } from '../../src/lab/cgroups.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { provideRestic } from '../support/tools.ts'
 
@@ -74,8 +74,40 @@ it('restores owners, attributes, holes and links, and then only what has changed
   await checkCopy()
 })
 
-it('thaws at the limit, after an abort, and after the agent was killed', async () => {
-  const cgroup = join('/sys/fs/cgroup', hasOneTree() ? '' : 'freezer', basename(top))
+/** A machine with cgroup v1 usually has the tree of v2 as well, whose freezer needs no controller. */
+const freezers = [
+  ...readFileSync('/proc/mounts', 'utf8').matchAll(/^\S+ (\S+) (?:(cgroup2) |cgroup \S*\bfreezer\b)/gm),
+].map(([, tree, v2]) => [
+  v2 ? 'v2' : 'v1',
+  join(tree!, basename(top)),
+  v2 ? 'cgroup.freeze' : 'freezer.state',
+])
+
+it.each(freezers)('backs up one moment of a writer, with cgroup %s', async (_, cgroup) => {
+  const directory = mkdtempSync(join(top, 'busy-'))
+  mkdirSync(cgroup)
+  const script = `echo $$ >${cgroup}/cgroup.procs; echo; while :; do echo >>a; echo >>z; done`
+  sh('head -c 20000000 /dev/urandom >m', directory)
+  const writer = spawn('sh', ['-c', script], { cwd: directory })
+  onTestFinished(async () => {
+    writer.kill('SIGKILL')
+    await once(writer, 'exit')
+    rmdirSync(cgroup)
+  })
+  await once(writer.stdout, 'data')
+  const rowsIn = (folder: string): number[] => ['a', 'z'].map((name) => statSync(join(folder, name)).size)
+  const pause = { users: [{ uid: '', cgroup, volumes: [], containers: [] }], seconds: 600 }
+  const taken = await restic.snapshot([{ ...job, directory, mustRest: true }], { signal, pause })
+  assert.ok(typeof taken !== 'string', `the backup ended as ${taken as string}`)
+  const copy = mkdtempSync(join(top, 'copy-'))
+  await restic.restore(repository, { snapshot: taken[0]!.id, target: copy }, signal)
+  const [first, last] = rowsIn(join(copy, basename(directory)))
+  expect([0, 1]).toContain(first! - last!)
+  await vi.waitFor(() => expect(rowsIn(directory)[0]).toBeGreaterThan(first!), patience)
+  rmSync(join(repository.path, 'snapshots', taken[0]!.id))
+})
+
+it.each(freezers)('thaws at the limit, after an abort or a killed agent: %s', async (_, cgroup, state) => {
   mkdirSync(cgroup)
   // It keeps restic waiting.
   const blocker = spawn('flock', [repository.path, 'sh', '-c', 'echo; cat'])
@@ -84,8 +116,7 @@ it('thaws at the limit, after an abort, and after the agent was killed', async (
     rmdirSync(cgroup)
   })
   await once(blocker.stdout, 'data')
-  const isFrozen = (): boolean =>
-    /^(1|FROZEN)/.test(readFileSync(join(cgroup, hasOneTree() ? 'cgroup.freeze' : 'freezer.state'), 'utf8'))
+  const isFrozen = (): boolean => /^(1|FROZEN)/.test(readFileSync(join(cgroup, state), 'utf8'))
   const untilFrozen = (is: boolean): Promise<void> => vi.waitFor(() => expect(isFrozen()).toBe(is), patience)
   const pause = (seconds: number) => ({ users: [{ uid: '', cgroup, volumes: [], containers: [] }], seconds })
   expect([await restic.snapshot([job], { signal, pause: pause(1) }), isFrozen()]).toEqual(['too-slow', false])
