@@ -33,6 +33,11 @@ it('runs every test file in CI or in `npm run test:long`', () => {
   expect(all.filter((file) => !run.has(file))).toEqual([])
 })
 
+it('gives each long part a name of its own, under which its result is kept', () => {
+  const names = longParts.map(({ name }) => name)
+  expect(names.filter((name, index) => names.indexOf(name) !== index)).toEqual([])
+})
+
 it.each(Object.entries(features))('has a step for %s in CI', (_, [file, title]) => {
   expect(inCi).toContain(file)
   // A large scenario has its steps in a folder of its name.

@@ -1,4 +1,4 @@
-// Proves that every command of docs/guides/changing.md is one that muster takes. test/agent/changing.lab.ts runs them.
+// Proves that every command of docs/guides/changing.md is one that muster takes. test/agent/config-changes.lab.ts runs them.
 import { expect, it } from 'vitest'
 import { findCommand, parseCommand, takeHost } from '../../src/cli/arguments.ts'
 import { commands } from '../../src/cli/commands.ts'

@@ -1,5 +1,5 @@
 // Proves with real agents that one rollout changes the configuration of a whole site, by the commands of docs/guides/changing.md.
-// A configuration that breaks a machine stops there, and the machine rolls back. (test/agent/changing.lab.ts does the same
+// A configuration that breaks a machine stops there, and the machine rolls back. (test/agent/config-changes.lab.ts does the same
 // for an agent that runs without an image.)
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
