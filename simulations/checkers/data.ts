@@ -1,6 +1,8 @@
 import type { DataOrigin, K3sStep } from '../../src/core/k3s/types.ts'
+import { accessOf } from '../../src/core/model/access.ts'
 import type { CertifiedPlan } from '../../src/core/model/plan.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
+import { serversOf } from '../../src/core/planner/evidence.ts'
 import type { Invariant } from '../run/result.ts'
 import type { Backup } from '../world/backups.ts'
 import type { Etcd } from '../world/k3s-parts.ts'
@@ -65,6 +67,34 @@ export function dataChecker(
     if (first === undefined || request?.lost.includes(machine.id ?? '') !== true) return
     if (apart.mustStay(machine, first) && healsOf(after, before.at(-1)).length === 0)
       broken('R6', machine, `gives up data that it has served without machine ${first.index}`)
+    const left = serverLeftBy(machine, first, request.lost, before)
+    if (left !== undefined && healsOf(after, before.at(-1)).length === 0)
+      broken(
+        'R6',
+        machine,
+        `leaves its server ${left.index}, which has served without machine ${first.index}`,
+      )
+  }
+
+  /** A server that has to stay, and that this worker neither takes for dead nor knows to be banned. */
+  const serverLeftBy = (
+    worker: Machine,
+    first: Machine,
+    lost: readonly string[],
+    before: Headers,
+  ): Machine | undefined => {
+    const servers = serversOf(planOn(worker)?.body.assignments ?? []).map(({ nodeId }) => nodeId)
+    const { chain, membership } = worker.core?.glance() ?? {}
+    if (chain?.newest === undefined || servers.includes(worker.id ?? '')) return undefined
+    const { banned } = accessOf(chain.newest.plan.body)
+    return world().machines.find((server) => {
+      const id = server.id ?? ''
+      const { record, liveness } = membership?.members.find((one) => one.record.nodeId === id) ?? {}
+      const isKnown =
+        record?.plan.clusterId === historyIn(before.at(-1)) && record.plan.generation < before.length
+      const isWith = isKnown && liveness !== 'dead' && liveness !== 'left' && !banned.includes(id)
+      return isWith && servers.includes(id) && lost.includes(id) && apart.mustStay(server, first)
+    })
   }
 
   /** A good backup of the node's history stays, the newest, and so does one of the epoch before it. */

@@ -123,6 +123,19 @@ export const epochMutants: readonly Mutant[] = [
     seedsMax: 3,
   },
   {
+    name: 'worker-believes-the-other-side',
+    bug: 'a worker leaves its server as soon as the recovered side calls that dead',
+    file: 'src/core/node/epochs.ts',
+    find: "member.liveness !== 'alive' && member.liveness !== 'suspect'",
+    replace: "member.liveness !== 'alive'",
+    breaks: ['R6'],
+    exposure: site([cut(45_000, 55_000), command(55_000, 0, 'recover')], {
+      horizonMs: 110_000,
+      controlPlane: 1,
+    }),
+    seedsMax: 20,
+  },
+  {
     name: 'database-is-not-sealed',
     bug: 'a returning server puts its database aside without making a backup of it',
     file: 'src/core/k3s/restore.ts',

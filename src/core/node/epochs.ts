@@ -173,9 +173,12 @@ export class Epochs {
     // A banned server never learns of the new epoch.
     const { banned } = accessOf(offered.newest!.plan.body)
     const isWith = (id: NodeId): boolean => {
-      if (banned.includes(id)) return false
-      const generation = this.#parts.membership.member(id)?.record.plan.generation ?? -1
-      return request.lost.includes(id) && this.#isHere(id, plan) && generation < chain.headers.length
+      const member = this.#parts.membership.member(id)
+      if (member === undefined || banned.includes(id) || !request.lost.includes(id)) return false
+      // Along with its chain, the other side brings the claim that this server is dead, which makes it a suspect.
+      if (member.liveness !== 'alive' && member.liveness !== 'suspect') return false
+      const { clusterId, generation } = member.record.plan
+      return clusterId === historyOf(plan.header) && generation < chain.headers.length
     }
     return !servers.includes(self) && servers.some(isWith)
   }
