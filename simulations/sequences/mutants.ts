@@ -25,6 +25,11 @@ export const mutants: readonly Mutant[] = [
     'checked !== history',
     'false',
   ]),
+  mutant('volume-heal-keeps-this-side', 'data', [
+    'agent/features/volumes/protection/peers',
+    'isConnected: isLinked && !isApart',
+    'isConnected: isLinked',
+  ]),
   mutant('volume-heal-keeps-this-side', 'way back', [
     'client/recovery/volumes',
     'volumes.length === 0',

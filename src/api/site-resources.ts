@@ -307,7 +307,7 @@ export interface VolumeItem {
     | 'set-aside'
   /** Left out, like all that follows, unless the site backs up volumes. `local`: there is no other machine for a copy. */
   readonly protection?: 'protected' | 'local' | 'pending' | 'unprotected' | 'off' | 'unsupported'
-  /** Why it is unprotected, and what to do. */
+  /** Why it is unprotected, and what to do. Data that is set aside has a problem if its last writes were never saved. */
   readonly problem?: string
   readonly remedy?: string
   readonly backup?: VolumeBackup | undefined

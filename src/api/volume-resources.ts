@@ -113,6 +113,8 @@ export interface VolumeChange {
     | undefined
   /** Set if the data is a directory that the target reports. `isEarlier`: other data had replaced it. */
   readonly directory?: { readonly path: string; readonly isEarlier: boolean } | undefined
+  /** Unreachable nodes, of which one may have later data than that backup although the volume does not name it. */
+  readonly absent?: readonly string[] | undefined
   /** The password of that backup as an age file in hex, if only an operator key can open it. */
   readonly sealed?: string | undefined
 }

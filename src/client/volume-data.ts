@@ -170,7 +170,7 @@ export async function recoverVolumes(
     ...lost,
     ...list.items.flatMap(({ node, state }) => (state === 'stranded' ? node : [])),
   ])
-  const requireLoss = ({ claim, backup, signer, from, isForced }: VolumeChange): void => {
+  const requireLoss = ({ claim, backup, signer, from, isForced, absent = [] }: VolumeChange): void => {
     // The volume may have moved since the backup of etcd.
     const named = list.items.find(
       (one) => one.claim === claim && one.node === from && one.state !== 'set-aside',
@@ -179,6 +179,8 @@ export async function recoverVolumes(
       named && backup && directoryOf(backup.directory).generation > directoryOf(named.path).generation
     const silent = isForced && !hasMoved ? from : signer?.state === 'unreachable' && backup?.node
     if (backup && silent && !gone.has(silent)) throw new Error(`${silent} is unreachable, and may return.`)
+    const awaited = absent.filter((node) => !gone.has(node))
+    if (awaited.length > 0) throw new Error(absentText(claim, awaited))
   }
   for (const { claim, state, protection } of list.items) {
     if (protection === 'unsupported' || state === 'set-aside' || state === 'orphaned' || claim === '')
@@ -214,16 +216,21 @@ export async function discardVolume(
     ({ state, isFilling, protection }) =>
       state === 'available' && isFilling !== undefined && protection === 'protected',
   )
-  const losses = aside.filter((one) => !safe.some(({ name }) => name === one.name))
+  const unprotected = aside.filter((one) => !safe.some(({ name }) => name === one.name))
+  const unsaved = aside.filter(({ problem }) => problem !== undefined)
+  const places = unsaved.map((one) => `${one.path} on ${one.node}`).join(' and ')
   requireAccepted(
     accepted,
-    losses.map((one) => ({ ...one, kind: 'set-aside' })),
-    `The data that replaced it is not protected. Run \`muster volume backup ${claim}\`, and retry once \`muster volume list\` shows it as protected.`,
+    [...unprotected, ...unsaved].map((one) => ({ ...one, kind: 'set-aside' })),
+    unsaved.length > 0
+      ? `It was replaced while its node was away, so it may have writes that the current data lacks. Copy what you need from ${places}.`
+      : `The data that replaced it is not protected. Run \`muster volume backup ${claim}\`, and retry once \`muster volume list\` shows it as protected.`,
   )
   const lines = aside.map((one) => ['Delete', `${one.path} on ${one.node}, permanently`] as const)
   const text = reviewText([
     ...lines,
-    losses.length > 0 && [
+    unsaved.length > 0 && ['Warning', `${places} may have writes that the current data lacks.`],
+    unprotected.length > 0 && [
       'Warning',
       `${claim} has no protected volume now, so this may be the only way back.`,
     ],
@@ -361,6 +368,9 @@ async function review(session: Session, { changes, to, toId }: VolumeProposal): 
       'Unreachable',
       `${silent}. Make sure that it is off, or the application runs twice. If it returns, its data is set aside.`,
     ],
+    ...changes.map(
+      ({ claim, absent }) => absent !== undefined && (['Later data', absentText(claim, absent)] as const),
+    ),
     silent === undefined &&
       changes.some(({ from }) => from !== '') && [
         'Replaced',
@@ -368,6 +378,10 @@ async function review(session: Session, { changes, to, toId }: VolumeProposal): 
       ],
   ])
   await session.confirm({ action: 'volume', nodes: [namedNode(to, toId)], addresses: [], settings: {}, text })
+}
+
+function absentText(claim: string, nodes: readonly string[]): string {
+  return `${claim} has moved on since its last backup. Its later data may be on ${nodes.join(' or ')}: bring that node back first.`
 }
 
 async function openPassword(

@@ -158,6 +158,8 @@ it('keeps no annotation of a claim in its backups that may hold a secret', async
 it('lists the other places that pods write to, each once', async () => {
   const volumes = [
     { name: 'share', nfs: {} },
+    { name: 'smb', csi: { driver: 'smb.csi.k8s.io' } },
+    { name: 'secrets', csi: { driver: 'secrets-store.csi.k8s.io', readOnly: true } },
     { name: 'cache', emptyDir: {} },
     ...['/var/lib/till', '/run/x', '/srv/fonts', '/tmp/db/', '/var/log'].map((one) => ({
       name: one,
@@ -176,6 +178,7 @@ it('lists the other places that pods write to, each once', async () => {
   })
   expect(await all.others([{ name, path, claim: 'shop/db', node: 'h2', createdAt: 0 }])).toMatchObject([
     { name: 'share' },
+    { name: 'smb' },
     { name: '/var/lib/till' },
     { name: '/tmp/db' },
     { name: 'nfs' },

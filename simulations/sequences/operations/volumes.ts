@@ -203,6 +203,8 @@ export const volumes = {
     await owner.until(async () =>
       demand((await setAside(owner)).length > before, 'data', 'the old copy is not set aside'),
     )
+    await owner.suffer('volume backup', await shopRuns(owner), {})
+    await refused(owner, `volume discard shop/db --yes ${owner.signed}`, /writes that the current data lacks/)
     await owner.expect([{}])
   },
 
@@ -231,7 +233,14 @@ export const volumes = {
 
   async 'volume discard'(owner: Owner) {
     await insist(owner, 'volume backup')
-    await insist(owner, `volume discard shop/db --yes ${owner.signed}`)
+    const { items } = await owner.pick(owner.nodes).get('GET /v1/volumes')
+    const isUnsaved = items.some(
+      ({ state, claim, problem }) => state === 'set-aside' && claim === 'shop/db' && problem,
+    )
+    await insist(
+      owner,
+      `volume discard shop/db ${isUnsaved ? '--accept-loss shop/db' : ''} --yes ${owner.signed}`,
+    )
     demand((await setAside(owner)).length === 0, 'data', 'something is still set aside')
   },
 
@@ -346,7 +355,13 @@ export const volumeFaults = {
     await sleep(12_000)
     Object.assign(shop, { objects, last, running, onlyFor: undefined, accepted: undefined })
     owner.site.lan.isolate(undefined)
-    await sleep(10_000)
+    await sleep(90_000)
+    const { items } = await home.get('GET /v1/volumes')
+    demand(
+      items.every(({ state }) => state === 'available'),
+      'data',
+      'a side has lost its volume before the owner has chosen one',
+    )
     await owner.must(`heal --keep ${home.id} --drop ${lone.id} --yes ${owner.signed}`, home)
     await sleep(90_000)
     demand((await shopRuns(owner)) === home, 'data', 'the volume has left the side that was kept')

@@ -202,6 +202,12 @@ export class VolumeObjects {
     return status < 300 || status === 404
   }
 
+  /** Changes a volume once for each of its directories, and with no other effect. */
+  async touch(name: string, directory: string): Promise<void> {
+    const body = { metadata: { annotations: { 'muster/placed': directory } } }
+    await this.#ask({ path: `${volumes}/${name}`, method: 'PATCH', body }, 404)
+  }
+
   async deletePod({ name, uid }: ClaimingPod, isForced: boolean): Promise<void> {
     const body = { preconditions: { uid }, ...(isForced && { gracePeriodSeconds: 0 }) }
     await this.#ask({ path: pathOf('pods', name), method: 'DELETE', body }, 404, 409)

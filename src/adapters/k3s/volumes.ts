@@ -1,6 +1,6 @@
 import { basename, dirname, join, resolve } from 'node:path'
 import { marksOf } from '../../core/backups/claim-marks.ts'
-import { isObject, parseJson } from '../../core/model/json.ts'
+import { fieldsOf, isObject, parseJson } from '../../core/model/json.ts'
 import {
   directoryOf,
   directoryPattern,
@@ -216,7 +216,6 @@ interface PodEvent {
 const transientSources = [
   'emptyDir',
   'ephemeral',
-  'csi',
   'configMap',
   'secret',
   'downwardAPI',
@@ -250,8 +249,10 @@ function storageOf({ metadata: { namespace = '' }, spec }: KubeObject): readonly
     const uses = mounts.filter((one) => one.name === name && !one.readOnly)
     if (!nodeName || uses.length === 0) return []
     if (claim) return [{ kind: 'claim', namespace, name: claim.claimName }]
-    if (!hostPath)
-      return transientSources.some((source) => source in volume) ? [] : [{ kind: 'volume', namespace, name }]
+    // A CSI driver that provides secrets is read-only by its source.
+    const isReadOnly = Object.values(volume).some((source) => fieldsOf(source)['readOnly'] === true)
+    if (isReadOnly || transientSources.some((source) => source in volume)) return []
+    if (!hostPath) return [{ kind: 'volume', namespace, name }]
     if (/Socket|Device/.test(hostPath.type ?? '')) return []
     const whole = resolve('/', hostPath.path)
     const paths = isSystemState(whole) ? uses.map(({ subPath = '' }) => resolve(whole, subPath)) : [whole]

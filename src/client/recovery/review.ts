@@ -125,7 +125,9 @@ async function describeVolumes(
     ],
     orphaned !== '' && [
       'Orphaned',
-      `Volumes that the backup does not know: ${orphaned}. Their data stays on disk, unused.`,
+      isForeign
+        ? `Volumes that the backup does not know: ${orphaned}. Their data stays on disk, unused.`
+        : `Volumes that were created or moved after the backup: ${orphaned}. The data of the new ones stays on disk, unused.`,
     ],
     isForeign && [
       'Volumes',

@@ -75,6 +75,25 @@ it.each([{ isForced: true }, { from: 'h3', signer: { id: '', state: 'unreachable
   },
 )
 
+it('recover rewinds no volume whose later data may be on a node that is only off', async () => {
+  const { session, warnings } = await newSession({}, { backup, absent: ['h3'] })
+  for (const lost of [[], ['h3']]) await recoverVolumes(session, lost, {})
+  expect(warnings).toEqual([
+    expect.stringMatching(/retries\. shop\/db has moved on .* h3/),
+    expect.stringContaining('gets the backup'),
+  ])
+})
+
+it('discards no writes that a node has kept while it was away, unless the owner names them', async () => {
+  const items = [
+    { ...volumeOn(node), state: 'set-aside', problem: 'unsaved' },
+    { ...list.items[0], isFilling: false },
+  ]
+  const { session } = await newSession({ 'GET /v1/volumes': () => ({ items }) })
+  await expect(discardVolume(session, claim, undefined)).rejects.toThrow('This would erase')
+  await expect(discardVolume(session, claim, undefined, [claim])).rejects.toThrow('may have writes')
+})
+
 it('recover retries the list, and says if this node cannot restore volumes', async () => {
   let calls = 0
   const { session, warnings } = await newSession({

@@ -28,6 +28,7 @@ import {
 } from '../../../src/agent/features/volumes/protection/survey.ts'
 import type { OperationItem } from '../../../src/api/site-resources.ts'
 import type { VolumeIntent } from '../../../src/api/volume-resources.ts'
+import { nowhere } from '../../../src/core/model/volumes.ts'
 import { MusterError } from '../../../src/errors/index.ts'
 import { JsonCache } from '../../../src/system/json-cache.ts'
 import { silent } from '../../support/controllers.ts'
@@ -547,6 +548,37 @@ it('returns to withdrawn data only if the operator names its node, and then abov
   expect((await propose('move', { fromNode: a.id })).items).toMatchObject([
     { earlier: pathOf(0), path: pathOf(4) },
   ])
+})
+
+it('names the absent nodes if a directory was replaced by data that nobody reports', async () => {
+  const { survey, propose } = newSite(volumeOn(a))
+  survey.nodes = [server, a]
+  survey.copies.push(copyOn(a, catalogOf(a, 0)))
+  expect((await propose('recover')).changes[0]?.absent).toBeUndefined()
+  survey.directories.push(directoryOn(a, 0, 'aside'))
+  expect((await propose('recover')).changes[0]?.absent).toEqual(['b'])
+})
+
+it('shows the last backup of each node that the operator may choose', async () => {
+  const { world, propose } = newSite(volumeOn(a))
+  world.offsite.push(catalogOf(a, 0, 1), catalogOf(a, 2, 9))
+  await expect(propose('restore')).rejects.toThrow('00:00:09')
+})
+
+it('counts no copy as protection that is on a node with the data of a moving volume', () => {
+  const volume = { ...volumeOn(a), node: nowhere }
+  const protectionWith = (holder: typeof a) =>
+    presentVolumes([{ ...volume, state: 'moving' }], {
+      survey: {
+        nodes: [],
+        directories: [directoryOn(b, 1)],
+        copies: [copyOn(holder, catalogOf(a, 0, 2_000))],
+      },
+      volumes: [volume],
+      now: 2_000,
+      isAlone: false,
+    })[0]?.protection
+  expect([a, b, server].map(protectionWith)).toEqual(['unprotected', 'unprotected', 'protected'])
 })
 
 it("looks off-site if the volume's node has lost its repositories", async () => {

@@ -24,7 +24,7 @@ import { Orders } from '../../../src/agent/features/volumes/protection/orders.ts
 import { withdraw } from '../../../src/agent/features/volumes/protection/outdated.ts'
 import type { Purpose } from '../../../src/agent/features/volumes/protection/passes.ts'
 import { Precedence } from '../../../src/agent/features/volumes/protection/precedence.ts'
-import { withdrawnFault } from '../../../src/agent/features/volumes/protection/provenance.ts'
+import { unsavedFault, withdrawnFault } from '../../../src/agent/features/volumes/protection/provenance.ts'
 import { RepositoryStore } from '../../../src/agent/features/volumes/protection/store.ts'
 import type { Copy } from '../../../src/agent/features/volumes/protection/survey.ts'
 import { Taker } from '../../../src/agent/features/volumes/protection/taker.ts'
@@ -195,6 +195,16 @@ it('withdraws a directory only by a request for this node and this epoch', async
   await withdraw(parts as never, request, work)
   const report = await new Protection(parts as never).responders.report(null, work, self.id)
   expect(report.directories).toMatchObject([{ stage: 'aside', fault: withdrawnFault }])
+})
+
+it.each([
+  ['in its absence', undefined, unsavedFault],
+  ['by a restore', false, undefined],
+])('reports unsaved writes only of a directory that it has kept: replaced %s', async (_, isMoved, fault) => {
+  const { parts, steps } = await newMachine()
+  await steps.settle({ path: pathOf(1), step: 'set-aside', isMoved }, work, self.id)
+  const report = await new Protection(parts as never).responders.report(null, work, self.id)
+  expect(report.directories).toMatchObject([{ stage: 'aside', fault }])
 })
 
 async function withCheckDue() {
@@ -487,6 +497,21 @@ it('counts no damaged off-site directory after the weekly check, and repairs it'
   expect(places()).toEqual([])
   await copies.sendOffsite(current()!, work)
   expect([places(), readFileSync(pack, 'utf8')]).toEqual([['directory'], '1'])
+})
+
+it('repairs an off-site catalog that was rolled back, and verifies no backup of replaced data', async () => {
+  const { top, take, copies, current, parts } = await withOffsite('directory')
+  const [file] = globSync(`${top}/**/catalog.json`) as [string]
+  const old = readFileSync(file, 'utf8')
+  await take()
+  await copies.sendOffsite(current()!, work)
+  write(file, old)
+  expect(await copies.verifyOffsite(current()!, undefined, work)).toMatchObject([{ repaired: 1 }])
+  const inventory = { known: [volumeOn(self, 2)] }
+  const { responders } = new Protection({ ...parts, inventory } as never)
+  await expect(responders.verify({ volume: name }, work, self.id)).rejects.toThrow(
+    'current data has no backup',
+  )
 })
 
 it('fills a bucket that was emptied, and blames none for a wrong key', async () => {

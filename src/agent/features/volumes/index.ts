@@ -174,7 +174,7 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
         apiVersion,
         kind: 'OtherStorageList',
         items:
-          (await within(time, listMsMax, kubernetes.volumes.others(inventory.known ?? []))) ??
+          (await kubernetes.volumes.others(inventory.known ?? [])) ??
           notYet('Only a server whose Kubernetes API responds can list the pods.'),
       }),
       'GET /v1/volumes/holdings': async () => ({

@@ -144,7 +144,10 @@ function provenOf(all: readonly Signed[], banned: readonly string[]): readonly V
   const ordered = all.toSorted(
     (a, b) => Number(b.provenance === 'proven') - Number(a.provenance === 'proven'),
   )
-  const names = [...Map.groupBy(ordered, ({ node }) => node)].slice(0, namedMax).map(([node, [first]]) => {
+  const names = [...Map.groupBy(ordered, ({ node }) => node)].slice(0, namedMax).map(([node, own]) => {
+    // What --from-node would take.
+    const newest = lastBackup(own.map(({ backup }) => backup))
+    const first = own.find(({ backup }) => backup === newest)
     const doubt = banned.includes(node) ? 'banned' : 'not known to have had the volume'
     return `${node} (${summaryOf(first!.backup)}; ${first!.provenance === 'proven' ? 'genuine' : doubt})`
   })

@@ -29,9 +29,11 @@ export type Stage = (typeof stages)[number]
 
 /**
  * `clone`: a reflink copy that a backup reads. `moved`: an empty mark that a move has taken all of the directory's data.
- * `withdrawn`: one that it was set aside for later data that nobody had confirmed.
+ * `withdrawn`: one that it was set aside for later data that nobody had confirmed. `unsaved`: one that it was replaced while
+ * its node was away, so that no operation has taken its last writes.
  */
-type Place = Stage | 'clone' | 'moved' | 'withdrawn'
+type Place = Stage | 'clone' | (typeof marks)[number]
+const marks = ['moved', 'withdrawn', 'unsaved'] as const
 
 interface Staged {
   readonly snapshot: string
@@ -88,14 +90,14 @@ export class Directories {
     await mkdir(this.onDisk('moved', path), { recursive: true, mode: 0o700 }).catch(() => undefined)
   }
 
-  async markWithdrawn(path: string): Promise<void> {
-    const mark = this.onDisk('withdrawn', path)
+  async mark(kind: 'withdrawn' | 'unsaved', path: string): Promise<void> {
+    const mark = this.onDisk(kind, path)
     await mkdir(mark, { recursive: true, mode: 0o700 })
     await syncPath(dirname(mark))
   }
 
   async unmark(path: string): Promise<void> {
-    for (const mark of [this.onDisk('moved', path), this.onDisk('withdrawn', path)]) {
+    for (const mark of marks.map((kind) => this.onDisk(kind, path))) {
       if (!(await exists(mark))) continue
       await rm(mark, { recursive: true })
       await syncPath(dirname(mark))

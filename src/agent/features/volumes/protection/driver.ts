@@ -16,6 +16,7 @@ const takeOverMs = 30_000
 const patienceMs = 120_000
 const podsEndMs = 900_000
 const podsPollMs = 500
+const schedulerMs = 1_000
 /** How long a phase may keep failing. */
 export const stuckMs = 600_000
 
@@ -241,7 +242,16 @@ export class Driver {
     for (const { from, path, source } of items)
       if (!fault && from?.id && (from.path !== path || from.id !== to.id))
         await this.#tidy(from.id, { path: from.path, step: 'set-aside', isMoved: source === 'live' }, work)
+    await this.#wakeScheduler(items, work)
     return fault
+  }
+
+  /** If the scheduler has retried a pod before its cache had the new volume, only another change of that ends the wait. */
+  async #wakeScheduler(items: readonly Item[], work: Work): Promise<void> {
+    const { objects, time } = this.#parts
+    if ((await objects.pods(items.map(({ claim }) => claim))).every(({ node }) => node !== '')) return
+    await time.sleep(schedulerMs, work.signal)
+    for (const { template, path } of items) await objects.touch(template.metadata.name, path)
   }
 
   async #undo({ items, to, fault, history }: Operation, work: Work): Promise<Fault | undefined> {

@@ -14,7 +14,7 @@ import type {
 import { volumeDefaults } from '../../../../config/backup.ts'
 import { policyOf } from '../../../../core/backups/volume-policy.ts'
 import type { Hash, NodeId } from '../../../../core/model/ids.ts'
-import type { LocalVolume } from '../../../../core/model/volumes.ts'
+import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
 import { listed } from '../../../../core/status/phrases.ts'
 import { usage } from '../../../../errors/index.ts'
 import { exists } from '../../../../system/files.ts'
@@ -40,7 +40,7 @@ import type { Inventory, Parts } from './parts.ts'
 import { Peers, type Responders } from './peers.ts'
 import { Precedence } from './precedence.ts'
 import { presentVolumes } from './present.ts'
-import { withdrawnFault } from './provenance.ts'
+import { unsavedFault, withdrawnFault } from './provenance.ts'
 import { hashOf, lostPacksMax, readFileList } from './repository.ts'
 import { Schedule } from './schedule.ts'
 import { RepositoryStore } from './store.ts'
@@ -128,8 +128,10 @@ export class Protection {
       backUp: ({ volumes }, work) => schedule.request(volumes, work),
       verify: async ({ volume, credentials }, work) => {
         const repository = taker.current(volume)
-        if (!repository?.catalog || backupsIn(repository.catalog).length === 0)
-          throw failure('it has no current backup', 'Run `muster volume backup` first.')
+        const { path = '' } = parts.inventory.known?.find(({ name }) => name === volume) ?? {}
+        const last = repository?.catalog && backupsIn(repository.catalog).at(-1)
+        if (!repository || last?.directory !== directoryOf(path).name)
+          throw failure('its current data has no backup', 'Run `muster volume backup` first.')
         return copies.verifyOffsite(repository, credentials, work)
       },
       propose: (intent, work) => operations.propose(intent, work),
@@ -379,6 +381,10 @@ export class Protection {
 
   async #report(): Promise<Report> {
     const { store, directories, laterData } = this.#parts
+    const markOf = async (path: string): Promise<Fault | undefined> => {
+      if (await exists(directories.onDisk('withdrawn', path))) return withdrawnFault
+      return (await exists(directories.onDisk('unsaved', path))) ? unsavedFault : undefined
+    }
     const found = (await directories.list()).map(async ({ path, stage }) => ({
       path,
       stage,
@@ -387,10 +393,7 @@ export class Protection {
         ({ spare }) => spare < 0,
         () => false,
       ),
-      fault:
-        stage === 'aside' && (await exists(directories.onDisk('withdrawn', path)))
-          ? withdrawnFault
-          : this.#schedule.faultOf(path),
+      fault: stage === 'aside' ? await markOf(path) : this.#schedule.faultOf(path),
     }))
     return {
       directories: await Promise.all(found),

@@ -1,4 +1,5 @@
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import { exists } from '../../../../system/files.ts'
 import { failure, type Work } from '../work.ts'
 import { requireCatalog } from './catalog.ts'
 import type { Copies } from './copies.ts'
@@ -7,6 +8,7 @@ import { pathAt } from './directories.ts'
 import type { Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
 import type { Responders } from './peers.ts'
+import { unsavedFault } from './provenance.ts'
 import { stage } from './stage.ts'
 import type { Taker } from './taker.ts'
 
@@ -22,7 +24,8 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
       run: (body: Messages[K][0], work: Work) => Promise<Messages[K][1]>,
     ) =>
     async (body: Messages[K][0], work: Work, from: string): Promise<Messages[K][1]> => {
-      if (peers.find(from)?.isServer !== true) throw failure('only a server may ask for that')
+      const asker = peers.find(from)
+      if (!asker?.isServer || asker.isApart) throw failure('only a server may ask for that')
       const volumes = volumesOf(body)
       const noteMove = (): void => parts.precedence.noteMove(volumes)
       noteMove()
@@ -35,6 +38,19 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
       if (volume === undefined) throw failure(`the volume of ${directoryOf(path).claim} is gone`)
       return { ...volume, path }
     })
+  }
+  const setAside = async (path: string, isMoved: boolean | undefined): Promise<void> => {
+    for (const from of ['held', 'live'] as const) {
+      if (!(await exists(directories.onDisk(from, path)))) continue
+      if (isMoved === undefined) await directories.mark('unsaved', path)
+      await directories.shift(path, from, 'aside')
+      logger.info(
+        { reason: 'VolumeSetAside' },
+        `set aside the replaced data of ${directoryOf(path).claim}, in ${pathAt('aside', path)}${isMoved === undefined ? `: ${unsavedFault.detail}` : ''}`,
+      )
+      break
+    }
+    if (isMoved) await directories.markMoved(path)
   }
   const direct = new DirectCopies(parts)
   return {
@@ -83,16 +99,7 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
         direct.end(path)
         if (wanted === 'place') await directories.place(path, earlier)
         if (wanted === 'unstage') await directories.unstage(path)
-        if (
-          wanted === 'set-aside' &&
-          ((await directories.shift(path, 'held', 'aside')) ||
-            (await directories.shift(path, 'live', 'aside')))
-        )
-          logger.info(
-            { reason: 'VolumeSetAside' },
-            `set aside the replaced data of ${claim}, in ${pathAt('aside', path)}`,
-          )
-        if (wanted === 'set-aside' && isMoved) await directories.markMoved(path)
+        if (wanted === 'set-aside') await setAside(path, isMoved)
         if (wanted === 'discard' && (await directories.shift(path, 'aside', 'trash'))) {
           await directories.emptyTrash(path)
           await directories.unmark(path)

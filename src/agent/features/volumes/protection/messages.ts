@@ -68,7 +68,7 @@ export interface Messages {
       path: string
       earlier?: string | undefined
       step: 'place' | 'set-aside' | 'unstage' | 'discard'
-      /** With `set-aside`: the target has placed all of this directory's data. */
+      /** With `set-aside`: the target has placed all of this directory's data. Left out if this node took part in no operation. */
       isMoved?: boolean | undefined
     },
     null,

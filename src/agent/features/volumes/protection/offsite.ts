@@ -20,7 +20,7 @@ function folderOf(claim: string): string {
 function memoryOf(
   { path }: Repository,
   { kind }: OffsiteTarget,
-): JsonCache<{ place: string; names: readonly string[] }> {
+): JsonCache<{ place: string; names: readonly string[]; serial?: number | undefined }> {
   return new JsonCache(join(path, `sent-${kind}.json`))
 }
 
@@ -38,7 +38,7 @@ export async function readBack(
   { crypto, signal }: Pick<Parts, 'crypto' | 'signal'>,
 ): Promise<{ readonly files: number; readonly damaged: number }> {
   const [memory, catalog] = [memoryOf(repository, target), repository.catalog!]
-  const { place = '', names = [] } = (await memory.load()) ?? {}
+  const { place = '', names = [], serial } = (await memory.load()) ?? {}
   if (!place.startsWith(`${target.address}/`)) return { files: 0, damaged: 1 }
   const isIntact = async (name: string): Promise<boolean> => {
     const hash = createHash('sha256')
@@ -47,7 +47,11 @@ export async function readBack(
       hash.update(part)
       if (start.length <= catalogBytesMax) start = Buffer.concat([start, part])
     }
-    if (name === 'catalog.json') return readCatalog(start.toString(), crypto)?.id === catalog.id
+    if (name === 'catalog.json') {
+      // A share that was rolled back has a genuine catalog, which lacks the last backups.
+      const found = readCatalog(start.toString(), crypto)
+      return found?.id === catalog.id && found.serial >= (serial ?? 0)
+    }
     return name === 'password.age'
       ? start.toString('hex') === catalog.sealed
       : hash.digest('hex') === hashOf(name, catalog)
@@ -56,7 +60,7 @@ export async function readBack(
   for (const name of ['catalog.json', ...names])
     if (!(await isIntact(name).catch((error: unknown) => (isAbsent(error) ? false : Promise.reject(error)))))
       damaged.add(name)
-  await memory.save({ place, names: names.filter((name) => !damaged.has(name)) })
+  await memory.save({ place, serial, names: names.filter((name) => !damaged.has(name)) })
   return { files: names.length + 1, damaged: damaged.size }
 }
 
@@ -73,6 +77,7 @@ export async function upload(
   const memory = memoryOf(repository, target)
   const before = await memory.load()
   const sent = new Set(before?.place === place ? before.names : [])
+  let serial = before?.place === place ? before.serial : undefined
   const wanted = new Set(['password.age', ...(await repository.listed(catalog)).map(([name]) => name)])
   // The next backup may replace catalog.json meanwhile.
   const outgoing = join(repository.path, 'outgoing.json')
@@ -86,13 +91,14 @@ export async function upload(
     }
     await writeFile(outgoing, catalog.signed)
     await target.put(`${folder}/catalog.json`, outgoing, signal)
+    serial = catalog.serial
     for (const name of [...sent.difference(wanted)].toReversed()) {
       await target.remove?.(`${folder}/${name}`)
       sent.delete(name)
     }
   } finally {
     await rm(outgoing, { force: true })
-    await memory.save({ place, names: [...sent] })
+    await memory.save({ place, serial, names: [...sent] })
   }
 }
 

@@ -7,14 +7,7 @@ import { failure, type Work } from '../work.ts'
 import { laterOffsite } from './candidates.ts'
 import { pathAt } from './directories.ts'
 import type { Parts } from './parts.ts'
-import {
-  backupsOf,
-  type FoundDirectory,
-  lastGeneration,
-  patientAttempts,
-  type Survey,
-  type Surveyor,
-} from './survey.ts'
+import { backupsOf, type FoundDirectory, lastGeneration, type Survey, type Surveyor } from './survey.ts'
 
 // A restored etcd may name a directory that other data has replaced, and the kubelet would mount it at once. So such
 // directories are found and set aside beforehand, which needs no server. Each node does that for itself, and an operator
@@ -67,7 +60,7 @@ export async function withdrawOwn(parts: Parts, surveyor: Surveyor, work: Work):
   const giveUpAt = time.now() + linksMs
   while (peers.all.some(({ isAwaited }) => isAwaited) && time.now() < giveUpAt && !work.signal.aborted)
     await time.sleep(500, work.signal)
-  const survey = await surveyor.take(patientAttempts)
+  const survey = await surveyor.takeForEpoch(work.report)
   const own = survey.directories.filter(({ peer }) => peer.id === self)
   const { items, fault } = await findOutdated(parts, survey, undefined, work, own)
   // A check that was cut short must not count.
@@ -100,7 +93,7 @@ async function setAside(parts: Parts, path: string, { signal }: Work): Promise<v
   await locks.hold([volume], signal, async () => {
     for (const { path: own, stage } of await directories.list()) {
       if (own !== path || (stage !== 'live' && stage !== 'held')) continue
-      await directories.markWithdrawn(path)
+      await directories.mark('withdrawn', path)
       await directories.shift(path, stage, 'aside')
       logger.info(
         { reason: 'VolumeSetAside' },

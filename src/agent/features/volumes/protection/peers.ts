@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { z } from 'zod'
 import { accessOf } from '../../../../core/model/access.ts'
-import { historyOf } from '../../../../core/model/epoch.ts'
+import { historyOf, isOnOtherHistory } from '../../../../core/model/epoch.ts'
 import { type NodeId, shortId } from '../../../../core/model/ids.ts'
 import { parseJson } from '../../../../core/model/json.ts'
 import { isWitness, membersById } from '../../../../core/model/member.ts'
@@ -36,8 +36,12 @@ export interface Peer {
   readonly isServer: boolean
   readonly isWitness: boolean
   readonly isLeaving: boolean
-  /** True for this node. */
+  /** True for this node, and never for one that is apart. */
   readonly isConnected: boolean
+  /** It follows another cluster or epoch. The sides of a split site leave each other's volumes alone until `muster heal`. */
+  readonly isApart?: boolean
+  /** It is apart, but has a link, and is in an epoch that this one has ended. It is probably about to follow. */
+  readonly isBehind?: boolean
   /** It is neither connected nor known to be off, as just after a boot. */
   readonly isAwaited?: boolean
   readonly isReady: boolean
@@ -65,13 +69,16 @@ export class Peers {
 
   get all(): readonly Peer[] {
     const { chain, membership } = this.#init.glance()
-    const body = chain.newest?.plan.body
-    if (body === undefined) return []
+    if (chain.newest === undefined) return []
+    const { header, body } = chain.newest.plan
     const connected = new Set([this.#init.self, ...this.#init.connected()])
     return body.assignments
       .filter(({ nodeId }) => !accessOf(body).banned.includes(nodeId))
       .map(({ nodeId: id, name, role }) => {
         const { record, liveness } = membersById(membership).get(id) ?? {}
+        const isLinked = connected.has(id) && liveness !== 'dead'
+        const isApart = id !== this.#init.self && isOnOtherHistory(record, header)
+        const shown = record?.plan.clusterId
         return {
           id,
           name,
@@ -79,7 +86,10 @@ export class Peers {
           isServer: role === 'control-plane',
           isWitness: record !== undefined && isWitness(record),
           isLeaving: liveness === 'left',
-          isConnected: connected.has(id) && liveness !== 'dead',
+          isConnected: isLinked && !isApart,
+          isApart,
+          isBehind:
+            isLinked && isApart && (!shown || chain.headers.some((one) => historyOf(one.header) === shown)),
           isAwaited: !connected.has(id) && liveness !== 'dead' && liveness !== 'left',
           isReady: record?.phase === 'k3s-ready' || record?.phase === 'k3s-outdated',
         }

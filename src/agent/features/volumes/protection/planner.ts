@@ -3,7 +3,12 @@ import type { VolumeBackup, VolumeChange, VolumeIntent } from '../../../../api/v
 import type { TargetNode } from '../../../../components/volumes.ts'
 import { marksOf } from '../../../../core/backups/claim-marks.ts'
 import { lastBackup, lastTogether } from '../../../../core/backups/volume-choice.ts'
-import { defaultStorage, directoryName, directoryOf } from '../../../../core/model/volumes.ts'
+import {
+  defaultStorage,
+  directoryName,
+  directoryOf,
+  type LocalVolume,
+} from '../../../../core/model/volumes.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { notYet } from '../../../api/respond.ts'
 import { failure, type Work } from '../work.ts'
@@ -152,9 +157,29 @@ async function planVolume(
       backup,
       signer: catalog && signerOf(parts, survey, catalog),
       directory,
+      absent: backup && volume && absentWriters(parts, survey, volume, backup),
       sealed: isShared ? undefined : catalog?.sealed,
     },
   }
+}
+
+/**
+ * A directory is set aside only for later data. If neither etcd nor a backup knows that data, as after a move that a
+ * restored etcd has forgotten, any node that does not report may have it.
+ */
+function absentWriters(
+  { peers }: Parts,
+  survey: Survey,
+  { name, path }: LocalVolume,
+  backup: VolumeBackup,
+): readonly string[] | undefined {
+  const known = Math.max(...[path, backup.directory].map((one) => directoryOf(one).generation))
+  const isReplaced = survey.directories.some(
+    ({ volume, stage, generation }) =>
+      volume === name && (stage === 'aside' || stage === 'held') && generation >= known,
+  )
+  const absent = peers.all.filter((one) => !one.isWitness && !one.isLeaving && !responding(survey, one.name))
+  return isReplaced && absent.length > 0 ? absent.map((one) => one.name) : undefined
 }
 
 async function chooseBackups(

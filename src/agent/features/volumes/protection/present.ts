@@ -5,6 +5,7 @@ import { policyOf } from '../../../../core/backups/volume-policy.ts'
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
 import type { Fault } from '../work.ts'
 import { pathAt } from './directories.ts'
+import { unsavedFault, withdrawnFault } from './provenance.ts'
 import { backupsOf, lastGeneration, type Survey } from './survey.ts'
 
 /** How long a first backup or a copy may take before the volume counts as unprotected. */
@@ -46,7 +47,7 @@ export function presentVolumes(items: readonly VolumeItem[], situation: Situatio
   })
   const aside = survey.directories
     .filter(({ stage }) => stage === 'aside')
-    .map(({ volume: name, claim, peer, path, bytes }): VolumeItem => ({
+    .map(({ volume: name, claim, peer, path, bytes, fault }): VolumeItem => ({
       name,
       claim,
       node: peer.name,
@@ -54,15 +55,19 @@ export function presentVolumes(items: readonly VolumeItem[], situation: Situatio
       createdAt: 0,
       state: 'set-aside',
       bytes,
+      ...([unsavedFault.detail, withdrawnFault.detail].includes(fault?.detail ?? '') && {
+        problem: `the data that ${peer.name} has set aside may have writes that the current data lacks`,
+        remedy: `Copy what you need from ${pathAt('aside', path)}, then discard it with --accept-loss ${claim}.`,
+      }),
     }))
   return [...listed, ...aside]
 }
 
 function protectionOf(
-  { node, path, createdAt, annotations }: LocalVolume,
+  { name, node, path, createdAt, annotations }: LocalVolume,
   backups: readonly VolumeBackup[],
   fault: Fault | undefined,
-  { now, isAlone }: Situation,
+  { now, isAlone, survey }: Situation,
 ): Pick<VolumeItem, 'protection' | 'problem' | 'remedy'> {
   const { isOn, everySeconds, mistakes } = policyOf(annotations)
   const unprotected = (problem: string, remedy = 'Run `muster volume backup` to see why.') =>
@@ -81,7 +86,14 @@ function protectionOf(
   const recent = own.filter(
     ({ takenAt }) => takenAt <= now + graceSeconds && now - takenAt < 2 * everySeconds + graceSeconds,
   )
-  if (recent.some(({ places }) => places.some((place) => place !== node))) return { protection: 'protected' }
+  // During a move, the volume names no node.
+  const keepers = survey.directories.flatMap(({ volume, stage, generation, peer }) =>
+    volume === name && (stage === 'live' || stage === 'held') && generation >= directoryOf(path).generation
+      ? peer.name
+      : [],
+  )
+  if (recent.some((one) => one.places.some((place) => ![node, one.node, ...keepers].includes(place))))
+    return { protection: 'protected' }
   if (recent.length > 0 && isAlone) return { protection: 'local' }
   if (Math.abs(now - createdAt) < graceSeconds) return { protection: 'pending' }
   if (recent.length > 0)

@@ -50,6 +50,9 @@ export function provenanceOf(
 /** What a node reports of such a directory. It confirms no later data, which may be the very reason why it is set aside. */
 export const withdrawnFault: Fault = { detail: 'it was withdrawn before etcd was restored' }
 
+/** What it reports of one that was replaced while it was away. */
+export const unsavedFault: Fault = { detail: 'it may have writes that the current data lacks' }
+
 /** Whether the node that the volume names has given it up, and no third node has it either. */
 export function isHandedOver(found: FoundDirectory, { survey, volume }: Evidence): boolean {
   const others = survey.directories.filter(

@@ -50,22 +50,35 @@ export class Surveyor {
   /** @param attempts how often a node is asked, while it stays connected */
   async take(attempts = 1, report: Work['report'] = () => undefined): Promise<Survey> {
     const serial = ++this.#begun
-    const asked = this.#parts.peers.all.filter(({ isConnected }) => isConnected)
+    const survey = await this.#gather((peer) => peer?.isConnected === true, attempts, report)
+    if (serial > this.#kept) [this.last, this.#kept] = [survey, serial]
+    return survey
+  }
+
+  /** At the start of an epoch, the later data may be on a node that has not followed yet. */
+  takeForEpoch(report: Work['report']): Promise<Survey> {
+    return this.#gather((peer) => Boolean(peer?.isConnected || peer?.isBehind), patientAttempts, report)
+  }
+
+  async #gather(
+    isAsked: (peer: Peer | undefined) => boolean,
+    attempts: number,
+    report: Work['report'],
+  ): Promise<Survey> {
+    const asked = this.#parts.peers.all.filter(isAsked)
     const ask = (peer: Peer, attempt: number): Promise<Survey | []> =>
       this.#ask(peer, answerMs * 3 ** (attempt - 1), attempt >= attempts).catch((error: unknown) => {
-        if (attempt >= attempts || !this.#parts.peers.find(peer.id)?.isConnected) return []
+        if (attempt >= attempts || !isAsked(this.#parts.peers.find(peer.id))) return []
         if (!hasCode(error, 'ERR_VOLUME')) report(`waiting for ${peer.name} to list its volumes and backups`)
         return ask(peer, attempt + 1)
       })
     const all = (await Promise.all(asked.map((peer) => ask(peer, 1)))).flat()
-    const survey = {
+    return {
       nodes: all.flatMap(({ nodes }) => nodes),
       directories: all.flatMap(({ directories }) => directories),
       copies: all.flatMap(({ copies }) => copies),
       later: all.flatMap(({ later = [] }) => later),
     }
-    if (serial > this.#kept) [this.last, this.#kept] = [survey, serial]
-    return survey
   }
 
   /** @param isLast a catalog that does not arrive is left out, and fails nothing */
