@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { z } from 'zod'
 import { accessOf } from '../../../../core/model/access.ts'
-import { historyOf, isOnOtherHistory } from '../../../../core/model/epoch.ts'
+import { historyOf } from '../../../../core/model/epoch.ts'
 import { type NodeId, shortId } from '../../../../core/model/ids.ts'
 import { parseJson } from '../../../../core/model/json.ts'
 import { isWitness, membersById } from '../../../../core/model/member.ts'
@@ -77,8 +77,9 @@ export class Peers {
       .map(({ nodeId: id, name, role }) => {
         const { record, liveness } = membersById(membership).get(id) ?? {}
         const isLinked = connected.has(id) && liveness !== 'dead'
-        const isApart = id !== this.#init.self && isOnOtherHistory(record, header)
-        const shown = record?.plan.clusterId
+        // A node that has just booted may have a link before it has the other's record.
+        const shown = record?.plan.clusterId || historyOf(header)
+        const isApart = id !== this.#init.self && shown !== historyOf(header)
         return {
           id,
           name,
@@ -88,8 +89,7 @@ export class Peers {
           isLeaving: liveness === 'left',
           isConnected: isLinked && !isApart,
           isApart,
-          isBehind:
-            isLinked && isApart && (!shown || chain.headers.some((one) => historyOf(one.header) === shown)),
+          isBehind: isLinked && isApart && chain.headers.some((one) => historyOf(one.header) === shown),
           isAwaited: !connected.has(id) && liveness !== 'dead' && liveness !== 'left',
           isReady: record?.phase === 'k3s-ready' || record?.phase === 'k3s-outdated',
         }
