@@ -28,6 +28,12 @@ export class DeadRetries {
     }
   }
 
+  /** A dead member has sent something. It can refute its death only once it is told, so it is retried next. */
+  heard(id: NodeId, now: Instant): void {
+    const wait = this.#waiting.get(id)
+    if (wait !== undefined) wait.at = Math.min(wait.at, now)
+  }
+
   /** Takes the members to ping now, at most `max` per interval, and starts their next wait. */
   take(now: Instant, max: number, intervalMs: number, longestMs: number): NodeId[] {
     if (now < this.#notBefore) return []

@@ -167,6 +167,7 @@ export class Membership {
       return
     }
     this.#table.touch(from, now)
+    this.#retries.heard(from, now)
     switch (message.kind) {
       case 'hello':
         return this.#onHello(from, message)

@@ -147,4 +147,13 @@ describe('the dead', () => {
     expect(knocks).toBeGreaterThan(10 * (600 / 37.5))
     expect(knocks).toBeLessThan(10 * (600 / 22.5 + 6))
   })
+
+  it('come next to a member that is heard, but only once in an interval', () => {
+    const [retries, id] = [new DeadRetries(seeded(1)), nodeName(0)]
+    retries.add(id, 0, 30_000)
+    retries.heard(id, 5_000)
+    expect(retries.take(5_000, 3, 1_000, 30_000)).toEqual([id])
+    retries.heard(id, 5_100)
+    expect(retries.nextDeadline()).toBe(6_000)
+  })
 })
