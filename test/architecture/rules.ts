@@ -259,7 +259,11 @@ const waits: Readonly<Record<string, readonly string[]>> = {
   'features/site/index.ts': ['the next line for a watcher'],
   'features/site/observer.ts': ['the expiry of reports', 'the expiry of support files'],
   'features/status/index.ts': ['the next line for a watcher'],
-  'features/volumes/protection/driver.ts': ['a disruption budget', 'the end of the pods in a move'],
+  'features/volumes/protection/driver.ts': [
+    'a disruption budget',
+    'the end of the pods in a move',
+    "the scheduler's cache",
+  ],
   'features/volumes/protection/index.ts': ['a server for a request'],
   'features/volumes/protection/operations.ts': [
     'the end of an operation',

@@ -87,7 +87,7 @@ async function recover(): Promise<void> {
   await Promise.all(lost.map((host) => lab.start(host)))
 }
 
-/** The command ends before it gets to the volumes, so only the node itself can keep the pod from its old data. */
+/** The command ends before it gets to the volumes, so the nodes themselves have to keep the pod from its old data. */
 async function returnWithOldData(): Promise<void> {
   const [old, file] = [database.databaseHost(lab), join(lab.state.directory, 'before.age')]
   const { directory } = await database.backUp(lab)
@@ -98,7 +98,7 @@ async function returnWithOldData(): Promise<void> {
   await lab.start(old)
   await whole()
   assert.notEqual(database.databaseHost(lab), old)
-  assert.ok(existsSync(join(hostOf(lab.state, old).root, defaultStorage, '.muster/withdrawn', directory)))
+  assert.ok(existsSync(join(hostOf(lab.state, old).root, defaultStorage, '.muster/aside', directory)))
   await database.keepsRows(lab, () => database.signed(lab, 'volume', 'move', database.claim))
   assert.notEqual(database.databaseHost(lab), old)
 }

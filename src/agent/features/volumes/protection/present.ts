@@ -11,6 +11,8 @@ import { backupsOf, lastGeneration, type Survey } from './survey.ts'
 /** How long a first backup or a copy may take before the volume counts as unprotected. */
 const graceSeconds = 900
 
+const outdatedFault: Fault = { detail: 'it has later data than etcd names', remedy: 'See `muster why`.' }
+
 interface Situation {
   readonly survey: Survey
   readonly volumes: readonly LocalVolume[]
@@ -42,7 +44,7 @@ export function presentVolumes(items: readonly VolumeItem[], situation: Situatio
       bytes: found?.bytes ?? own[0]?.bytes,
       isFilling: found?.isFilling,
       backup: lastBackup(own),
-      ...protectionOf(volume, own, found?.fault, situation),
+      ...protectionOf(volume, own, isOutdated ? outdatedFault : found?.fault, situation),
     }
   })
   const aside = survey.directories
