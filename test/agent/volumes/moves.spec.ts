@@ -565,22 +565,25 @@ it('shows the last backup of each node that the operator may choose', async () =
   await expect(propose('restore')).rejects.toThrow('00:00:09')
 })
 
-it('calls no volume protected by a backup of its outdated data', () => {
-  const volume = volumeOn(a)
-  const survey = {
-    nodes: [],
-    directories: [directoryOn(b, 1)],
-    copies: [copyOn(server, catalogOf(a, 0, 2_000))],
-  }
-  expect(
-    presentVolumes([{ ...volume, state: 'available' }], {
-      survey,
-      volumes: [volume],
-      now: 2_000,
-      isAlone: false,
-    }),
-  ).toMatchObject([{ state: 'outdated', protection: 'unprotected' }])
-})
+it.each([directoryOn(b, 1), directoryOn(a, 0, 'aside')])(
+  'calls no outdated volume protected: $stage',
+  (found) => {
+    const volume = volumeOn(a)
+    const survey = {
+      nodes: [],
+      directories: [found],
+      copies: [copyOn(server, catalogOf(a, 0, 2_000))],
+    }
+    expect(
+      presentVolumes([{ ...volume, state: 'available' }], {
+        survey,
+        volumes: [volume],
+        now: 2_000,
+        isAlone: false,
+      })[0],
+    ).toMatchObject({ state: 'outdated', protection: 'unprotected' })
+  },
+)
 
 it('counts no copy as protection that is on a node with the data of a moving volume', () => {
   const volume = { ...volumeOn(a), node: nowhere }

@@ -6,6 +6,7 @@ import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts
 import type { Fault } from '../work.ts'
 import { pathAt } from './directories.ts'
 import { unsavedFault, withdrawnFault } from './provenance.ts'
+import { withdrawnData } from './subjects.ts'
 import { backupsOf, lastGeneration, type Survey } from './survey.ts'
 
 /** How long a first backup or a copy may take before the volume counts as unprotected. */
@@ -36,15 +37,22 @@ export function presentVolumes(items: readonly VolumeItem[], situation: Situatio
       ({ path, peer, stage }) => path === item.path && peer.name === item.node && stage === 'live',
     )
     const own = backups.get(item.name) ?? []
+    // A directory is set aside only for later data, even if no reachable node has that.
     const isOutdated =
-      item.state === 'available' && directoryOf(item.path).generation < lastGeneration(survey, item.name)
+      directoryOf(item.path).generation < lastGeneration(survey, item.name) ||
+      (!found && withdrawnData(survey, volume) !== undefined)
     return {
       ...item,
-      ...(isOutdated && { state: 'outdated' }),
+      ...(isOutdated && item.state === 'available' && { state: 'outdated' }),
       bytes: found?.bytes ?? own[0]?.bytes,
       isFilling: found?.isFilling,
       backup: lastBackup(own),
-      ...protectionOf(volume, own, isOutdated ? outdatedFault : found?.fault, situation),
+      ...protectionOf(
+        volume,
+        own,
+        isOutdated && item.state !== 'moving' ? outdatedFault : found?.fault,
+        situation,
+      ),
     }
   })
   const aside = survey.directories
