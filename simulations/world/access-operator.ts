@@ -397,6 +397,14 @@ export class AccessOperator {
     if (since === undefined) this.#outside.set(id, now)
     const isDue = newest === undefined ? this.#isApprovalNeeded : now >= (since ?? now) + outsideMs
     if (!isDue || (newest === undefined && since !== undefined && now < since + outsideMs)) return
+    // A machine that is outside itself, with an old plan, can admit nobody. The next poll asks another.
+    if (
+      newest !== undefined &&
+      target !== undefined &&
+      this.#keyOn(target) !== this.#key &&
+      !assignmentOf(newest.body, target.id!)
+    )
+      return
     this.#outside.set(id, now)
     if (!sameData(machine.token, this.token)) {
       machine.token = this.token
