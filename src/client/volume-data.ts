@@ -211,10 +211,12 @@ export async function discardVolume(
     (one) => one.state === 'set-aside' && one.claim === claim && one.node === (node ?? one.node),
   )
   if (aside.length === 0) return []
-  // Only a directory that its node has reported has `isFilling`.
+  // Only a directory that its node has reported has `isFilling`. With backups off, the owner wants no second copy.
   const safe = items.filter(
     ({ state, isFilling, protection }) =>
-      state === 'available' && isFilling !== undefined && protection === 'protected',
+      state === 'available' &&
+      isFilling !== undefined &&
+      (protection === 'protected' || protection === 'off'),
   )
   const unprotected = aside.filter((one) => !safe.some(({ name }) => name === one.name))
   const unsaved = aside.filter(({ problem }) => problem !== undefined)

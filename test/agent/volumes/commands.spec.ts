@@ -149,6 +149,7 @@ it('warns of a host path in the list, and before it discards the last data of a 
 
 it.each([
   ['is on a reachable node', {}, 'permanently'],
+  ['has its backups turned off', { protection: 'off' }, 'permanently'],
   ['is on a dead node', { state: 'unreachable' }, 'This would erase'],
   ['is not reported by its node', { isFilling: undefined }, 'This would erase'],
   ['is unprotected', { protection: 'unprotected' }, 'This would erase'],
