@@ -193,6 +193,7 @@ async function comeToRest(owner: Owner, { keeper, spare }: Cast): Promise<void> 
     const { items } = await keeper.get('GET /v1/plan')
     if (spare.isOn && !(site.trusted.includes(spare) && items.some(({ nodeId }) => nodeId === spare.id)))
       switchOff(owner, spare)
+    if (!items.some(({ name }) => name === spare.name)) shop.deleteNode(spare)
     if (!haveLastWrite(site, site.running)) acceptLastBackup(site, site.running)
     demand(site.clusterCount === 1 && shop.phase === 'done', 'finishes', 'a move has not ended')
     demand(!site.running.some(({ isOnTrial }) => isOnTrial), 'finishes', 'a reboot has not ended')

@@ -99,6 +99,12 @@ export class Shop {
     return { status: this.objects[path] ? 200 : 404, body: this.objects[path] }
   }
 
+  /** Kubernetes collects the pods of a Node that is deleted, which no kubelet can finish any more. */
+  deleteNode({ name }: Machine): void {
+    const { nodeName } = (this.objects[podPath]?.spec ?? {}) as { nodeName?: string }
+    if (nodeName === name) delete this.objects[podPath]
+  }
+
   #write(
     method: string,
     path: string,
