@@ -37,6 +37,8 @@ export function executionChecker(world: () => World, violations: Violations, gra
   const planTakenAt = new Map<number, number>()
   /** When a machine last tried to stop k3s. The step may fail, and is tried again ever more rarely. */
   const triedToStopAt = new Map<number, number>()
+  /** When a clock that has jumped back is where it was. Until then, the wait after a failed step does not pass. */
+  const caughtUpAt = new Map<number, number>()
   /** What a machine held before the plan that it takes in this turn. */
   const heldBefore = new Map<number, Held>()
   const initialisedGrants = new Map<string, number>()
@@ -62,7 +64,8 @@ export function executionChecker(world: () => World, violations: Violations, gra
     const takenAt = planTakenAt.get(machine.index) ?? -Infinity
     const triedAt = triedToStopAt.get(machine.index)
     const hasTried = triedAt !== undefined && triedAt >= takenAt
-    const isExcused = hasTried || world().timeline.now <= takenAt + overtakenMs
+    const dueAt = Math.max(takenAt, caughtUpAt.get(machine.index) ?? -Infinity) + overtakenMs
+    const isExcused = hasTried || world().timeline.now <= dueAt
     const started = isExcused ? startedWith.get(machine.index) : undefined
     judge(machine, started ?? [heldBy(machine)], violationsOf)
   }
@@ -249,6 +252,9 @@ export function executionChecker(world: () => World, violations: Violations, gra
           if (header.phase === 'active') activeAuthorities.add(body.caHash)
         }
       }
+    },
+    fault: (fault) => {
+      if (fault.kind === 'clock-jump' && fault.byMs < 0) caughtUpAt.set(fault.node, fault.at - fault.byMs)
     },
     persisted: (machine, writes) => {
       if (writes.some((write) => write.op !== 'append' && write.key === 'plan'))
