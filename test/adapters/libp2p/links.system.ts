@@ -247,5 +247,10 @@ function isDown(line: unknown): boolean {
 async function memory(host: TestHost): Promise<number> {
   const from = host.process.lines.length
   host.tell({ do: 'memory' })
-  return await host.process.until('its memory', (line) => (line as { rssMiB?: number }).rssMiB, 20_000, from)
+  return await host.process.until(
+    'its memory',
+    (line) => (line as { keptMiB?: number }).keptMiB,
+    20_000,
+    from,
+  )
 }

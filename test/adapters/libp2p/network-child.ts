@@ -1,4 +1,6 @@
 // A program for tests: one real host. Prints its events as JSON lines and takes commands as JSON lines.
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { createInterface } from 'node:readline'
 import { createNetwork } from '../../../src/adapters/libp2p/index.ts'
 import { isStreamFault } from '../../../src/adapters/libp2p/index.ts'
@@ -139,9 +141,14 @@ function obey(line: string): void {
     case 'add-relay':
       network.addRelay(command.relay)
       break
-    case 'memory':
-      say({ rssMiB: process.memoryUsage().rss / 1_048_576 })
+    case 'memory': {
+      // Only what is kept: the resident size also has garbage, whose amount depends on the load.
+      setFlagsFromString('--expose-gc')
+      for (let round = 0; round < 2; round++) runInNewContext('gc()')
+      const { heapUsed, external } = process.memoryUsage()
+      say({ keptMiB: (heapUsed + external) / 1_048_576 })
       break
+    }
     case 'stop':
       void network.stop().then(() => {
         say({ stopped: true })
