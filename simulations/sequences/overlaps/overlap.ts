@@ -198,7 +198,13 @@ async function comeToRest(owner: Owner, { keeper, spare }: Cast): Promise<void> 
     demand(site.clusterCount === 1 && shop.phase === 'done', 'finishes', 'a move has not ended')
     demand(!site.running.some(({ isOnTrial }) => isOnTrial), 'finishes', 'a reboot has not ended')
     if (!shop.running && ++attempts % 4 === 0) {
-      const line = `volume move shop/db shop/log --yes ${signed}`
+      // Naming a volume that is back already would ask to move it on.
+      const volumes = (await keeper.get('GET /v1/volumes')).items
+      const isBack = (name: string): boolean =>
+        volumes.some(({ claim, state }) => claim === name && state === 'available')
+      const all = ['shop/db', 'shop/log']
+      const named = all.every(isBack) ? all : all.filter((name) => !isBack(name))
+      const line = `volume move ${named.join(' ')} --yes ${signed}`
       const advice = /--from-node 12D\w+/.exec((await type(owner, { line, on: keeper })).stderr)
       if (advice) await type(owner, { line: `${line} ${advice[0]}`, on: keeper })
     }
