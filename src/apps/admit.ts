@@ -1,10 +1,12 @@
+import compareBuild from 'semver/functions/compare-build.js'
+import valid from 'semver/functions/valid.js'
 import { isOperatorRequest } from '../core/model/crypto.ts'
 import type { Hash } from '../core/model/ids.ts'
 import { compareVersions } from '../core/model/version.ts'
 import { MusterError } from '../errors/index.ts'
 import { appLimits } from './limits.ts'
 import { type AppRecord, isChanging, mayRepeat, rollbackTarget } from './record.ts'
-import { type AppRelease, refused, type Verifier } from './release.ts'
+import { type AppRelease, partOptions, refused, type Verifier } from './release.ts'
 import type { AppRequest, SignedAppRequest, Submission } from './request.ts'
 
 /** What decides whether a site accepts a submission. */
@@ -12,6 +14,7 @@ export interface Authority {
   readonly networkId: Hash
   readonly history: string
   readonly operators: readonly string[]
+  readonly level: number
   readonly records: readonly AppRecord[]
   /** The highest serial that this server has seen for an application. A restore of etcd does not lower it. */
   readonly highestSerial: (name: string) => number
@@ -23,6 +26,8 @@ export function admit(submission: Submission, release: AppRelease | undefined, s
   const next =
     submission.kind === 'request' ? requested(submission, release, site) : delegated(release!, site)
   if (release !== undefined) checkPlace(next, release, site.records)
+  if (site.level < 5 && release?.parts.some((part) => partOptions.some((name) => part[name])))
+    throw refused('the options of its parts need muster 0.5.0 on every node')
   if (isChanging(next.step)) throw new MusterError('ERR_APP_BUSY', { name: next.name })
   const isRollback = submission.kind === 'request' && submission.request.action.kind === 'rollback'
   return {
@@ -51,8 +56,9 @@ export function lapseOf(
   return undefined
 }
 
-/** As in SemVer, `1.0.0-rc.1` is older than `1.0.0`. */
+/** By SemVer, and then by the build after a `+`. Other versions, such as dates, compare by their numbers and words. */
 export function compareAppVersions(a: string, b: string): number {
+  if (valid(a) && valid(b)) return compareBuild(a, b)
   const plain = (version: string): string =>
     version.replace(/^v(?=\d)/, '').replace(/^(\d+\.\d+\.\d+)-/, '$1~')
   return compareVersions(plain(a), plain(b))

@@ -1,22 +1,63 @@
-import { gzipSync } from 'node:zlib'
+import { gunzipSync, gzipSync } from 'node:zlib'
 import { tarBytes, tarEnd } from '../system/tar.ts'
-import { isCrd, type Rendered, yamlOf } from './objects.ts'
+import { type Fields, isCrd, jsonOf, type Rendered } from './objects.ts'
 
-const template = '{{ range $path, $_ := .Files.Glob "objects/*" }}\n{{ $.Files.Get $path }}\n{{ end }}\n'
+/** The comments keep Helm from trimming the indentation before a document, or the line ends after it. */
+const template = `{{ range $path, $_ := .Files.Glob "objects/*" }}
+---
+#
+{{ $.Files.Get $path }}#
+{{ end }}
+`
 
-/** A chart archive that installs these objects. They are files and not templates, so a `{{` in them survives. */
+type File = readonly [path: string, text: string]
+
+/** The chart of a part that has manifests. Its CRDs come first, as those in a chart's `crds/` do. */
 export function chartOf(name: string, appVersion: string, objects: readonly Rendered[]): Buffer {
   const version = /^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$/.test(appVersion) ? appVersion : '0.0.0'
-  const files: readonly (readonly [string, string])[] = [
-    ['Chart.yaml', JSON.stringify({ apiVersion: 'v2', name, version, appVersion })],
-    ['templates/objects.yaml', template],
-    ...objects.map(
-      (each, at) =>
-        [`${isCrd(each) ? 'crds' : 'objects'}/${String(at).padStart(4, '0')}.yaml`, yamlOf([each])] as const,
-    ),
+  return literalChart(
+    { name, version, appVersion },
+    objects.filter((each) => !isCrd(each)),
+    filesOf('crds', objects.filter(isCrd)),
+  )
+}
+
+/** A chart archive that installs these objects. They are files and not templates, so a `{{` in them survives. */
+export function literalChart(
+  metadata: Fields,
+  objects: readonly Rendered[],
+  more: readonly File[] = [],
+): Buffer {
+  return archiveOf(metadata, template, [...filesOf('objects', objects), ...more])
+}
+
+export function archiveOf(metadata: Fields, onlyTemplate: string, files: readonly File[]): Buffer {
+  const all: readonly File[] = [
+    ['Chart.yaml', jsonOf({ ...metadata, apiVersion: 'v2' })],
+    ['templates/objects.yaml', onlyTemplate],
+    ...files,
   ]
-  const entries = files.map(([path, text]) =>
-    tarBytes({ path: `${name}/${path}`, kind: 'file', mode: 0o644, content: Buffer.from(text) }, 0),
+  const entries = all.map(([path, text]) =>
+    tarBytes(
+      { path: `${String(metadata['name'])}/${path}`, kind: 'file', mode: 0o644, content: Buffer.from(text) },
+      0,
+    ),
   )
   return gzipSync(Buffer.concat([...entries, tarEnd]))
+}
+
+export function filesOf(directory: string, documents: readonly Pick<Rendered, 'text'>[]): readonly File[] {
+  return documents.map(({ text }, at) => [`${directory}/${String(at).padStart(5, '0')}.yaml`, text])
+}
+
+/** What a search of a chart's archive tells. Each may be true by mistake, but not false. */
+export function traitsOf(archive: Uint8Array): { readonly hasCrds: boolean; readonly hasWebSchema: boolean } {
+  const content = gunzipSync(archive).toString('latin1')
+  return {
+    hasCrds: /\/crds[/\0]|\.tgz\0/.test(content),
+    hasWebSchema:
+      content.includes('values.schema.json') &&
+      /"\$(ref|id)"\s*:\s*"https?:/.test(content) &&
+      /"\$ref"\s*:\s*"[^#]/.test(content),
+  }
 }

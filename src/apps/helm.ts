@@ -1,48 +1,58 @@
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { fieldsOf, textOf } from '../core/model/json.ts'
 import type { RunProgram } from '../core/ports.ts'
-import { messageOf } from '../errors/index.ts'
 import { scratchDirectory } from '../system/disposable.ts'
-import { chartOf } from './chart.ts'
-import { isCrd, parseObjects, type Rendered } from './objects.ts'
-import type { Helm, HelmState } from './ports.ts'
-import type { RenderRules } from './post-render.ts'
+import { archiveOf, filesOf, traitsOf } from './chart.ts'
+import { documentsIn, type Fields, objectsIn, type Rendered } from './objects.ts'
 import { type AppBlob, type AppIndex, type AppPart, refused } from './release.ts'
 
 export interface HelmInit {
   readonly run: RunProgram
   readonly program: string
-  /** The command that runs muster, for the post-renderer. */
-  readonly muster: readonly string[]
   /** Empty: there is no cluster. */
   readonly kubeconfig: string
-  readonly release: Pick<AppIndex, 'namespace' | 'version' | 'images' | 'timeoutSeconds' | 'adopts'>
+  readonly release: Pick<AppIndex, 'namespace' | 'timeoutSeconds'>
   readonly pathOf: (blob: AppBlob) => string
   readonly signal: AbortSignal
 }
 
+export interface Rendering {
+  /** With the hooks. */
+  readonly objects: readonly Rendered[]
+  /** What Chart.yaml says. */
+  readonly chart: Fields
+}
+
+/** How Helm sends objects to the API. */
+export interface Sending {
+  readonly isServerSide: boolean
+  readonly skipsHooks: boolean
+}
+
+export interface Deploying extends Sending {
+  readonly isInstall: boolean
+  readonly waits: boolean
+}
+
+/** What `--output=json` prints of a release. */
+interface Printed {
+  readonly manifest?: string
+  readonly hooks?: readonly { readonly manifest: string }[]
+  readonly chart: { readonly metadata: Fields }
+}
+
 type Write = (name: string, content: string | Uint8Array) => Promise<string>
 
-/** Errors that say nothing about the release. After a power cut, a webhook's pod starts later than the API. */
-const outages = [
-  'cluster unreachable',
-  'connection refused',
-  'connection reset',
-  'connection lost',
-  'i/o timeout',
-  'TLS handshake timeout',
-  'etcdserver:',
-  'apiserver not ready',
-  'the server is currently unable to handle the request',
-  'failed calling webhook',
-]
+/** Prints each file as Helm's parser reads it, which is that of kubectl. */
+const reader = `{{ range $path, $_ := .Files.Glob "read/*" }}
+# read {{ $.Files.Get $path | fromYaml | toJson | b64enc }}
+{{ end }}
+`
 
-/** `--force-conflicts` overrides manual edits. */
-const applying = ['--server-side=true', '--force-conflicts', '--history-max=20']
-
-/** Port `Helm` on Helm 4. */
-export class HelmProgram implements Helm {
+/** Runs Helm 4. Throws ERR_APP_REFUSED with Helm's own message, or a plain error if it was killed. */
+export class HelmProgram {
   readonly #init: HelmInit
   readonly #timeout: string
 
@@ -51,110 +61,126 @@ export class HelmProgram implements Helm {
     this.#timeout = `--timeout=${init.release.timeoutSeconds}s`
   }
 
-  async render(
+  /** The objects in a stream of YAML. @param source names it in an error */
+  async read(text: string, source: string): Promise<readonly Rendered[]> {
+    return (await this.readEach(documentsIn(text), () => source)).flat()
+  }
+
+  /** The objects in each document. */
+  async readEach(
+    documents: readonly string[],
+    sourceOf: (at: number) => string,
+  ): Promise<readonly (readonly Rendered[])[]> {
+    if (documents.length === 0) return []
+    const files = filesOf(
+      'read',
+      documents.map((text) => ({ text })),
+    )
+    const output = await this.#run(async (write) => [
+      'template',
+      await write('reader.tgz', archiveOf({ name: 'reader', version: '1.0.0' }, reader, files)),
+    ])
+    return [...output.matchAll(/^# read (\S+)$/gm)].map(([, encoded], at) => {
+      const value: unknown = JSON.parse(Buffer.from(encoded!, 'base64').toString())
+      const error = textOf(fieldsOf(value)['Error'])
+      if (error !== undefined) throw refused(`${sourceOf(at)}: ${error}`)
+      return objectsIn(value, documents[at])
+    })
+  }
+
+  /** Renders without a cluster. `crds` are the files in the `crds/` of the chart and its enabled dependencies. */
+  async template(
     part: AppPart,
     values: string,
     kubeVersion: string,
     isUpgrade = false,
-  ): ReturnType<Helm['render']> {
-    const template = async (...more: readonly string[]): Promise<readonly Rendered[]> =>
-      parsed(
-        part.name,
-        await this.#run(async (write) => [
-          'template',
-          ...(await this.#chart(part, values, write)),
-          `--kube-version=${kubeVersion}`,
-          `--is-upgrade=${isUpgrade}`,
-          ...part.apiVersions.map((each) => `--api-versions=${each}`),
-          ...more,
-        ]),
-      )
-    const all = await template('--include-crds').catch((error: unknown) => {
-      if (!isUpgrade) throw error
-    })
-    // Some charts refuse an upgrade unless they can look up their passwords in the cluster.
-    if (all === undefined) return this.render(part, values, kubeVersion)
-    if (!all.some(isCrd)) return { objects: all, crds: [] }
-    const objects = await template()
+  ): Promise<Record<'objects' | 'crds', readonly Rendered[]>> {
+    const output = await this.#run(async (write) => [
+      'template',
+      ...(await this.#chart(part, values, write)),
+      ...['--include-crds', `--kube-version=${kubeVersion}`, `--is-upgrade=${isUpgrade}`],
+      ...part.apiVersions.map((each) => `--api-versions=${each}`),
+    ])
+    const documents = documentsIn(output)
+    let source = ''
+    // Only the first document of a file in `crds/` has the comment.
+    const sources = documents.map((text) => (source = /^# Source: (.*)/.exec(text)?.[1] ?? source))
+    const read = await this.readEach(documents, (at) => sources[at]!)
+    const isInCrds = (at: number): boolean => /^[^/]+(\/charts\/[^/]+)*\/crds\//.test(sources[at]!)
     return {
-      objects,
-      crds: all.filter((crd) => isCrd(crd) && !objects.some((each) => isCrd(each) && each.name === crd.name)),
+      objects: read.filter((_, at) => !isInCrds(at)).flat(),
+      crds: read.filter((_, at) => isInCrds(at)).flat(),
     }
   }
 
-  async state(name: string): Promise<HelmState> {
-    const text = await this.#run(() => ['history', name, '--output=json']).catch((error: unknown) => {
-      if (messageOf(error).includes('release: not found')) return '[]'
-      throw error
-    })
-    const history = JSON.parse(text) as readonly { readonly revision: number; readonly status: string }[]
-    const last = (wanted: string): number | undefined =>
-      history.findLast(({ status }) => status === wanted)?.revision
-    // Helm marks one revision as superseded before it marks the next as deployed.
-    return {
-      revision: last('deployed') ?? last('superseded') ?? 0,
-      isPending: /^(pending-|uninstalling)/.test(history.at(-1)?.status ?? ''),
-    }
+  async hasCrds({ chart }: AppPart): Promise<boolean> {
+    return traitsOf(await readFile(this.#init.pathOf(chart))).hasCrds
   }
 
-  async manifest(name: string, revision: number): Promise<readonly Rendered[]> {
-    return parsed(name, await this.#run(() => ['get', 'manifest', name, `--revision=${revision}`]))
+  /** Renders as Helm would for this cluster, with its kinds and lookups. Changes nothing. */
+  async render(part: AppPart, values: string, isInstall: boolean): Promise<Rendering> {
+    const output = await this.#run(async (write) => [
+      ...verbOf(isInstall),
+      ...(await this.#chart(part, values, write)),
+      ...[
+        '--dry-run=server',
+        '--output=json',
+        '--skip-crds',
+        '--take-ownership',
+        '--disable-openapi-validation',
+      ],
+    ])
+    const { manifest = '', hooks = [], chart } = JSON.parse(output) as Printed
+    const documents = [manifest, ...hooks.map((hook) => hook.manifest)].flatMap(documentsIn)
+    return { objects: (await this.readEach(documents, () => part.name)).flat(), chart: chart.metadata }
   }
 
-  async upgrade(part: AppPart, values: string): Promise<void> {
-    const { namespace, images, adopts } = this.#init.release
-    const rules: RenderRules = { namespace, images, isTested: part.isTested }
-    await this.#run(async (write) => {
-      const [command, ...args] = [
-        ...this.#init.muster,
-        'app',
-        'post-render',
-        await write('rules.json', JSON.stringify(rules)),
-      ]
-      const plugin = {
-        apiVersion: 'v1',
-        type: 'postrenderer/v1',
-        name: 'muster',
-        version: '1.0.0',
-        runtime: 'subprocess',
-        runtimeConfig: { platformCommand: [{ command, args }] },
-      }
-      await write('plugins/muster/plugin.yaml', JSON.stringify(plugin))
-      return [
-        'upgrade',
-        ...(await this.#chart(part, values, write)),
-        ...['--install', '--reset-values', '--skip-crds', '--post-renderer=muster', ...applying],
-        ...['--wait', '--wait-for-jobs', this.#timeout, ...(adopts ? ['--take-ownership'] : [])],
-      ]
-    })
+  /** Applies a chart of rendered objects. Helm only records the values, for `helm get values`. */
+  async deploy(part: AppPart, values: string, chart: Uint8Array, how: Deploying): Promise<void> {
+    await this.#run(async (write) => [
+      ...verbOf(how.isInstall),
+      ...[part.name, await write('rendered.tgz', chart), ...(await valuesFlags(part, values, write))],
+      // The caller has checked the owners.
+      ...['--take-ownership', ...this.#sending(how), ...(how.isInstall ? [] : [historyMax])],
+      ...(how.waits ? ['--wait', '--wait-for-jobs'] : []),
+      ...(how.isServerSide ? [] : ['--disable-openapi-validation']),
+    ])
   }
 
   async test(name: string): Promise<void> {
     await this.#run(() => ['test', name, this.#timeout])
   }
 
-  async rollback(name: string, revision: number): Promise<void> {
-    await this.#run(() => ['rollback', name, String(revision), this.#timeout, ...applying])
+  async rollback(name: string, revision: number, how: Sending): Promise<void> {
+    await this.#run(() => ['rollback', name, String(revision), historyMax, ...this.#sending(how)])
   }
 
-  async uninstall(name: string, sparesMarked: boolean): Promise<void> {
-    // An upgrade reads the annotation that keeps an object from the cluster, but an uninstall from its stored manifest.
-    if (sparesMarked)
-      await this.#run(async (write) => [
-        'upgrade',
-        name,
-        await write('empty.tgz', chartOf(name, '0.0.0', [])),
-        '--install',
-      ])
-    await this.#run(() => ['uninstall', name, '--ignore-not-found', this.#timeout])
-  }
-
-  async #chart(part: AppPart, values: string, write: Write): Promise<readonly string[]> {
-    const files = await Promise.all([
-      ...part.values.map((text, at) => write(`values-${at + 1}.yaml`, text)),
-      write('site-values.yaml', values),
+  async uninstall(name: string, skipsHooks: boolean): Promise<void> {
+    await this.#run(() => [
+      'uninstall',
+      name,
+      '--ignore-not-found',
+      `--no-hooks=${skipsHooks}`,
+      this.#timeout,
     ])
-    return [part.name, this.#init.pathOf(part.chart), ...files.map((path) => `--values=${path}`)]
+  }
+
+  /** `--force-conflicts` overrides manual edits. */
+  #sending({ isServerSide, skipsHooks }: Sending): readonly string[] {
+    return [
+      `--server-side=${isServerSide}`,
+      `--force-conflicts=${isServerSide}`,
+      `--no-hooks=${skipsHooks}`,
+      this.#timeout,
+    ]
+  }
+
+  /** A site may be offline, so only the build checks a schema that refers to the web. */
+  async #chart(part: AppPart, values: string, write: Write): Promise<readonly string[]> {
+    const { pathOf, kubeconfig } = this.#init
+    const path = pathOf(part.chart)
+    const skips = part.skipsSchema ?? (kubeconfig !== '' && traitsOf(await readFile(path)).hasWebSchema)
+    return [part.name, path, ...(await valuesFlags(part, values, write)), `--skip-schema-validation=${skips}`]
   }
 
   /** Runs Helm with a home of its own, into which `prepare` can write. */
@@ -167,26 +193,42 @@ export class HelmProgram implements Helm {
       await writeFile(path, content)
       return path
     })
-    const homes = ['HELM_CACHE_HOME', 'HELM_CONFIG_HOME', 'HELM_DATA_HOME', 'KUBECACHEDIR'].map(
-      (name) => [name, home.path] as const,
-    )
+    const homes = [
+      'HELM_CACHE_HOME',
+      'HELM_CONFIG_HOME',
+      'HELM_DATA_HOME',
+      'HELM_PLUGINS',
+      'KUBECACHEDIR',
+    ].map((name) => [name, join(home.path, name)] as const)
     const { exitCode, stdout, stderr } = await run([program, ...words, `--namespace=${release.namespace}`], {
-      environment: {
-        ...Object.fromEntries(homes),
-        HELM_PLUGINS: join(home.path, 'plugins'),
-        KUBECONFIG: kubeconfig || join(home.path, 'none'),
-      },
+      environment: { ...Object.fromEntries(homes), KUBECONFIG: kubeconfig || join(home.path, 'none') },
       // Helm's timeout applies to each hook and wait.
       timeoutMs: 300_000 + 4_000 * release.timeoutSeconds,
       outputBytesMax: 64 * 2 ** 20,
       signal,
     })
     if (exitCode === 0) return stdout
-    const detail = `\`helm ${words.slice(0, 2).join(' ')}\` failed: ${helmError(stderr).replaceAll(`${home.path}/`, '') || `exit code ${exitCode}`}`
-    throw exitCode > 128 || outages.some((text) => detail.includes(text))
-      ? new Error(detail)
-      : refused(detail)
+    const detail = `\`helm ${words
+      .filter((word) => !word.startsWith('-'))
+      .slice(0, 2)
+      .join(' ')}\` failed: ${helmError(stderr) || `exit code ${exitCode}`}`.replaceAll(`${home.path}/`, '')
+    throw exitCode > 128 ? new Error(detail) : refused(detail)
   }
+}
+
+const historyMax = '--history-max=20'
+
+/** `--replace` goes on after an installation that has failed. */
+function verbOf(isInstall: boolean): readonly string[] {
+  return isInstall ? ['install', '--replace'] : ['upgrade', '--reset-values']
+}
+
+async function valuesFlags(part: AppPart, values: string, write: Write): Promise<readonly string[]> {
+  const files = await Promise.all([
+    ...part.values.map((text, at) => write(`values-${at + 1}.yaml`, text)),
+    write('site-values.yaml', values),
+  ])
+  return files.map((path) => `--values=${path}`)
 }
 
 /** Helm's error on one line, without its log and its advice. */
@@ -196,12 +238,4 @@ export function helmError(stderr: string): string {
     .replaceAll(/\s+/g, ' ')
     .trim()
     .replace(/\.$/, '')
-}
-
-function parsed(name: string, text: string): readonly Rendered[] {
-  try {
-    return parseObjects(text)
-  } catch (error) {
-    throw refused(`${name} renders invalid YAML: ${messageOf(error)}`)
-  }
 }

@@ -1,94 +1,110 @@
-import { type Document, isMap, isSeq, parseAllDocuments, visit, type YAMLMap } from 'yaml'
-import { fieldsOf, itemsOf, textOf } from '../core/model/json.ts'
-import { orElse } from '../core/model/or-else.ts'
-import { qualified } from './image-names.ts'
+import { parseAllDocuments } from 'yaml'
+import { fieldsOf, isObject, itemsOf, textOf } from '../core/model/json.ts'
 
-/** A Kubernetes object as Helm has rendered it. */
-export interface Rendered {
+export type Fields = Readonly<Record<string, unknown>>
+
+export interface ObjectName {
   readonly apiVersion: string
   readonly kind: string
   readonly name: string
   /** Empty if it names none. */
   readonly namespace: string
-  readonly annotations: Readonly<Record<string, unknown>>
-  /** Every scalar is a string here. */
-  readonly fields: Readonly<Record<string, unknown>>
-  readonly document: Document
 }
 
-/** Throws if the text is not YAML. Scalars keep their spelling, since Kubernetes reads `0755` and `on` as YAML 1.1 does. */
-export function parseObjects(text: string): readonly Rendered[] {
-  const documents = parseAllDocuments(text, {
-    schema: 'failsafe',
-    customTags: ['null'],
-    merge: true,
-    uniqueKeys: false,
-    logLevel: 'error',
-  })
-  return documents.flatMap((document: Document) => objectsIn(document))
+/** A Kubernetes object, as Helm has rendered it or as the API has it. */
+export interface Rendered extends ObjectName {
+  readonly annotations: Fields
+  readonly fields: Fields
+  /** Its YAML document. It is the author's own text, unless muster has changed a field. */
+  readonly text: string
 }
 
-function objectsIn(document: Document): readonly Rendered[] {
-  const [error] = document.errors
-  if (error !== undefined) throw new Error(error.message.split('\n')[0]!.replace(/:$/, ''))
-  if (!isMap(document.contents)) return []
-  const fields = fieldsOf(document.toJS({ maxAliasCount: 10_000 }))
+/** Splits a stream of YAML where Kubernetes does, and changes no line. */
+export function documentsIn(text: string): readonly string[] {
+  return text
+    .replaceAll('\r\n', '\n')
+    .split(/(?<=^|\n)---[ \t]*(?:#[^\n]*)?(?:\n|$)/)
+    .filter((each) => each.trim() !== '')
+    .map((each) => (each.endsWith('\n') ? each : `${each}\n`))
+}
+
+/** The object in a document, the items of a list, or nothing for comments alone. */
+export function objectsIn(value: unknown, text?: string): readonly Rendered[] {
+  if (!isObject(value) || Object.keys(value).length === 0) return []
+  return textOf(value['kind'])?.endsWith('List') && Array.isArray(value['items'])
+    ? value['items'].flatMap((item) => objectsIn(item))
+    : [objectOf(value, text)]
+}
+
+export function objectOf(fields: Fields, text: string = jsonOf(fields)): Rendered {
   const { name, namespace, annotations } = fieldsOf(fields['metadata'])
-  const [kind, items] = [textOf(fields['kind']) ?? '', document.get('items')]
-  if (kind.endsWith('List') && isSeq(items))
-    return items.items.flatMap((item) => objectsIn(Object.assign(document.clone(), { contents: item })))
-  return [
-    {
-      apiVersion: textOf(fields['apiVersion']) ?? '',
-      kind,
-      name: textOf(name) ?? '',
-      namespace: textOf(namespace) ?? '',
-      annotations: fieldsOf(annotations),
-      fields,
-      document,
-    },
-  ]
+  return {
+    apiVersion: textOf(fields['apiVersion']) ?? '',
+    kind: textOf(fields['kind']) ?? '',
+    name: textOf(name) ?? '',
+    namespace: textOf(namespace) ?? '',
+    annotations: fieldsOf(annotations),
+    fields,
+    text,
+  }
+}
+
+/** JSON that is YAML too, which forbids some characters and takes others for line ends. */
+export function jsonOf(value: unknown): string {
+  const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
+  return `${JSON.stringify(value).replaceAll(/[\u007F-\u009F\u2028\u2029\uFEFF\uFFFE\uFFFF]/g, escaped)}\n`
+}
+
+/** For plain YAML. What users write is read by Helm, whose parser differs in the corners: see `HelmProgram.read`. */
+export function parseObjects(text: string): readonly Rendered[] {
+  return parseAllDocuments(text, { version: '1.1', uniqueKeys: false }).flatMap((document) => {
+    if (document.errors[0] !== undefined) throw document.errors[0]
+    return objectsIn(document.toJS())
+  })
 }
 
 export function yamlOf(objects: readonly Rendered[]): string {
-  return objects
-    .map(({ document }) => `---\n${document.toString({ lineWidth: 0, directives: false })}`)
-    .join('')
+  return objects.map(({ text }) => `---\n${text}`).join('')
 }
 
-export function titleOf({ kind, name }: Pick<Rendered, 'kind' | 'name'>): string {
+export function titleOf({ kind, name }: Pick<ObjectName, 'kind' | 'name'>): string {
   return `${kind} ${name}`
 }
 
-export function isCrd({ kind }: Rendered): boolean {
+/** The same in every version of an API. @param own the namespace of an object that names none */
+export function idOf({ apiVersion, kind, name, namespace }: ObjectName, own: string): string {
+  return [apiVersion.replace(/[^/]*$/, ''), kind, namespace || own, name].join(' ')
+}
+
+/** Those of `objects` that are not among `others`. */
+export function without<Named extends ObjectName>(
+  objects: readonly Named[],
+  others: readonly ObjectName[],
+  own: string,
+): readonly Named[] {
+  const ids = new Set(others.map((each) => idOf(each, own)))
+  return objects.filter((each) => !ids.has(idOf(each, own)))
+}
+
+export function isCrd({ kind }: ObjectName): boolean {
   return kind === 'CustomResourceDefinition'
 }
 
-export function isHook({ annotations }: Rendered): boolean {
-  return 'helm.sh/hook' in annotations
+/** Such as `pre-install`. Empty for an object that is no hook. */
+export function eventsOf({ annotations }: Rendered): readonly string[] {
+  return (
+    textOf(annotations['helm.sh/hook'])
+      ?.toLowerCase()
+      .match(/[^\s,]+/g) ?? []
+  )
 }
 
-export function isTest({ annotations }: Rendered): boolean {
-  return /^test(-success|-failure)?$/.test(textOf(annotations['helm.sh/hook']) ?? '')
+export function isHook(object: Rendered): boolean {
+  return eventsOf(object).length > 0
 }
 
-/** The containers of an object, at any depth: custom resources have pod templates too. */
-export function containersOf(
-  object: Rendered,
-): readonly { readonly node: YAMLMap; readonly image: string }[] {
-  const { document } = object
-  const found: { node: YAMLMap; image: string }[] = []
-  if (isCrd(object)) return found
-  visit(document, {
-    Pair(_, { key, value }) {
-      if (!['containers', 'initContainers'].includes(String(key)) || !isSeq(value)) return
-      for (const node of value.items.filter((item) => isMap(item))) {
-        const image = textOf(fieldsOf(node.toJS(document))['image'])
-        if (image !== undefined) found.push({ node, image })
-      }
-    },
-  })
-  return found
+export function isTest(object: Rendered): boolean {
+  return isHook(object) && eventsOf(object).every((event) => event.startsWith('test'))
 }
 
 /** Every field of a value with its path, such as `spec.ports[0].port`. */
@@ -99,24 +115,10 @@ export function* fieldsBelow(value: unknown, path = ''): Generator<readonly [pat
     yield* fieldsBelow(item, path === '' ? key : `${path}.${key}`)
 }
 
-/** What looks like an image anywhere: Kubernetes operators name some in arguments, variables and custom resources. */
-export function likelyImages(object: Rendered): readonly string[] {
-  if (isCrd(object) || object.kind === 'Secret') return []
-  return [...fieldsBelow(object.fields)].flatMap(([path, value]) => {
-    const shape = /image(name)?$/i.test(path)
-      ? /^(\S+:\S+)$/
-      : /(?:^|=)([\w-]+(?:\.[\w-]+)+(?::\d+)?\/[\w./-]+[:@][\w.:@-]+)$/
-    const image = shape.exec(textOf(value) ?? '')?.[1]
-    return image === undefined ? [] : orElse(() => [qualified(image)], [])
-  })
-}
-
-/** The Secrets without which the object's pods cannot start. */
-export function requiredSecrets(object: Rendered): readonly string[] {
-  if (containersOf(object).length === 0) return []
-  return [...fieldsBelow(object.fields)].flatMap(([path, value]) => {
-    const { name, secretName, optional } = fieldsOf(value)
-    if (!/(\.secretKeyRef|\]\.secretRef|\]\.secret)$/.test(path) || optional === 'true') return []
-    return textOf(name ?? secretName) ?? []
-  })
+/** A copy with these fields added to the map at a path. */
+export function withFields(fields: Fields, [key, ...rest]: readonly string[], added: Fields): Fields {
+  return {
+    ...fields,
+    ...(key === undefined ? added : { [key]: withFields(fieldsOf(fields[key]), rest, added) }),
+  }
 }

@@ -1,3 +1,4 @@
+import type { AppChange } from '../api/app-resources.ts'
 import type { AppRecord } from './record.ts'
 import type { AppBlob, AppPart, AppRelease, PlatformImage } from './release.ts'
 import type { Pack } from './pack.ts'
@@ -32,53 +33,67 @@ export interface Health {
 
 /** An application's objects in Kubernetes. `parts` are names of Helm releases. */
 export interface Workloads {
-  kubeVersion(): Promise<string>
   hasSecret(namespace: string, name: string): Promise<boolean>
   /** Creates the namespace too. */
   writeSecrets(namespace: string, secrets: AppSecrets): Promise<void>
-  /** Applies objects without a namespace that Helm does not manage. */
-  apply(objects: readonly Rendered[]): Promise<void>
+  /** Deletes those of these Secrets that no Helm release has made its own. */
+  deleteSecrets(namespace: string, names: readonly string[]): Promise<void>
   /** Keeps k3s from pruning these objects when their manifest goes. */
   disown(namespace: string, objects: readonly Rendered[]): Promise<void>
-  /** Marks claims, and the objects that own them, so that an upgrade does not prune them. */
-  protectClaims(
+  /** The claims in these namespaces, as `namespace/name`. */
+  claims(
     namespaces: readonly string[],
   ): Promise<{ readonly claims: readonly string[]; readonly hasOwners: boolean }>
+  /** The images of the pods there that may yet start a container. */
+  imagesIn(namespace: string): Promise<readonly string[]>
   /** The `dropped` parts are about to be uninstalled, which frees their ports. */
   health(namespace: string, parts: readonly string[], dropped?: readonly string[]): Promise<Health>
   /** Which pods fail and why, without their output. */
   diagnose(namespace: string, parts: readonly string[]): Promise<readonly string[]>
   /** Deletes the broken pods of another revision, for which a StatefulSet would wait forever. */
   unstick(namespace: string, parts: readonly string[]): Promise<void>
-  /** Records an interrupted operation of Helm as failed, and touches none of its objects. */
-  unblockHelm(namespace: string, part: string): Promise<void>
   setTaint(node: string, isTainted: boolean): Promise<void>
 }
 
-export interface HelmState {
-  /** The revision that runs; 0 if there is none. */
-  readonly revision: number
-  /** An interrupted operation blocks all others. */
-  readonly isPending: boolean
+/** What a site wants of one part. */
+export interface PartRequest {
+  readonly part: AppPart
+  /** The site's file for it. */
+  readonly values: string
+  /** Goes back to the revision that last had this release and these values, if Helm still has it. */
+  readonly isRollback: boolean
 }
 
-/** The Helm of one release, in its namespace. `values` is the site's file for the part. */
+/** What applying a part would do. */
+export interface PartPlan {
+  /** With the hooks. */
+  readonly objects: readonly Rendered[]
+  /** Those of them that exist, and belong to something else. */
+  readonly foreign: readonly Rendered[]
+  readonly changes: readonly AppChange[]
+}
+
+/** Sentences for the application's status. */
+export type Notes = readonly string[]
+
+/** Changes the parts of one release with its Helm. Nothing here deletes data. */
 export interface Helm {
-  /** Without the cluster, and before the post-renderer. */
-  render(
-    part: AppPart,
-    values: string,
-    kubeVersion: string,
-    isUpgrade?: boolean,
-  ): Promise<{ readonly objects: readonly Rendered[]; readonly crds: readonly Rendered[] }>
-  state(name: string): Promise<HelmState>
-  manifest(name: string, revision: number): Promise<readonly Rendered[]>
-  /** Waits until the part is ready. */
-  upgrade(part: AppPart, values: string): Promise<void>
+  /** Changes nothing. @param isPreceded whether earlier steps of the change may supply what the cluster lacks now */
+  plan(request: PartRequest, isPreceded: boolean): Promise<PartPlan>
+  /** What uninstalling a part would do. */
+  planRemoval(name: string): Promise<readonly AppChange[]>
+  /** The revision that runs, or 0. `exists`: Helm has one that is not uninstalled, even if it has failed. */
+  state(name: string): Promise<{ readonly revision: number; readonly exists: boolean }>
+  /** The objects of the revision that runs. */
+  manifest(name: string): Promise<readonly Rendered[]>
+  /** Installs or upgrades the part, and waits until it is ready. */
+  apply(request: PartRequest): Promise<Notes>
   test(name: string): Promise<void>
-  rollback(name: string, revision: number): Promise<void>
-  /** @param sparesMarked whether to honour what `protectClaims` has marked, at the price of the chart's delete hooks */
-  uninstall(name: string, sparesMarked: boolean): Promise<void>
+  /** Goes back to a revision, or for 0 to what was there before the part. Does not wait. */
+  rollback(name: string, revision: number): Promise<Notes>
+  /** Applies the CRDs that Helm does not manage, as far as Kubernetes lets them go back. */
+  restoreCrds(request: PartRequest): Promise<Notes>
+  uninstall(name: string): Promise<void>
 }
 
 /** This node's containerd. */
@@ -103,7 +118,13 @@ export interface AppPorts {
   readonly ledger: Ledger
   readonly workloads: Workloads
   readonly images: ImageStore
-  readonly helm: (release: AppRelease, pathOf: (blob: AppBlob) => string, signal: AbortSignal) => Helm
+  /** @param namespaces where the application may have claims */
+  readonly helm: (
+    release: AppRelease,
+    namespaces: readonly string[],
+    pathOf: (blob: AppBlob) => string,
+    signal: AbortSignal,
+  ) => Helm
   /** Undefined if the tag still has the `known` digest. */
   readonly openChannel: (
     reference: string,
@@ -120,7 +141,8 @@ export interface AppPorts {
           bytes: number,
           signal: AbortSignal,
         ): Promise<void>
-        find(ending: string): Promise<Pack | undefined>
+        /** @param name the whole name if it is known, without which no bucket is asked */
+        find(ending: string, name: string | undefined, signal: AbortSignal): Promise<Pack | undefined>
       }
     | undefined
 }

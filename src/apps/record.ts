@@ -9,6 +9,8 @@ export interface Deployment extends AppVersion, SiteValues {}
 export interface TouchedPart {
   readonly name: string
   readonly revision: number
+  /** It takes over what served before muster, to which a failure goes back. Absent before 0.5.0. */
+  readonly isTakenOver?: boolean
 }
 
 /** All that the servers know about one application. Each step is written before it is taken, so any server can continue. */
@@ -54,6 +56,9 @@ export interface AppRecord {
   /** How often the current step has begun. */
   readonly tries: number
 }
+
+/** Begins the note about volumes that a change has not backed up. */
+export const unsavedOpening = 'No backup was made of'
 
 export function isFinal(step: AppStep): boolean {
   return step === 'running' || step === 'failed' || step === 'removed'

@@ -7,6 +7,7 @@ import {
   oneOf,
   pattern,
   struct,
+  structWith,
   text,
 } from '../core/model/codec.ts'
 import type { Crypto } from '../core/model/crypto.ts'
@@ -29,8 +30,21 @@ export interface AppBlob {
   readonly list: Hash
 }
 
+/** The options of a part in app.yaml. Each is true or absent, and a release with any of them needs level 5. */
+export const partOptions = [
+  'skipsWait',
+  'skipsHooks',
+  'skipsCrds',
+  'skipsSchema',
+  'skipsValidation',
+  'isClientSide',
+  'recreates',
+] as const
+
+export type PartOptions = Readonly<Partial<Record<(typeof partOptions)[number], boolean>>>
+
 /** One Helm release. */
-export interface AppPart {
+export interface AppPart extends PartOptions {
   readonly name: string
   readonly chart: AppBlob
   /** Values files, in Helm's order. */
@@ -92,13 +106,16 @@ export const hashCodec: Codec<Hash> = pattern(/^[\da-f]{64}$/, 'a hash')
 export const signatureCodec: Codec<string> = pattern(/^[\da-f]{128}$/, 'a signature')
 
 const blob = struct({ sha256: hashCodec, bytes: integer(), list: hashCodec })
-const part = struct({
-  name: nameCodec,
-  chart: blob,
-  values: list(text(appLimits.chartBytes), 32),
-  apiVersions: list(text(256), 64),
-  isTested: boolean,
-})
+const part: Codec<AppPart> = structWith(
+  {
+    name: nameCodec,
+    chart: blob,
+    values: list(text(appLimits.chartBytes), 32),
+    apiVersions: list(text(256), 64),
+    isTested: boolean,
+  },
+  Object.fromEntries(partOptions.map((name) => [name, boolean])),
+)
 const image = struct({
   name: pattern(/^[\w[][\w.:/@[\]-]{0,511}$/, 'an image'),
   digest: pattern(/^sha256:[\da-f]{64}$/, 'a digest'),

@@ -149,6 +149,7 @@ export type WarningCode =
   | 'token-key-removed'
   | 'token-exposed'
   | 'data-not-rolled-back'
+  | 'volume-not-saved'
   | 'token-rotated'
   | 'vouchers-disabled'
   | 'no-address-to-block'

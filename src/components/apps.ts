@@ -5,12 +5,13 @@ import { runProgram } from '../adapters/exec.ts'
 import { AdminApi } from '../adapters/k3s/apps/admin-api.ts'
 import { Containerd } from '../adapters/k3s/apps/containerd.ts'
 import { KubeLedger } from '../adapters/k3s/apps/ledger.ts'
+import { HelmParts } from '../adapters/k3s/apps/parts.ts'
 import { imagesOfPods } from '../adapters/k3s/apps/pod-images.ts'
 import { KubeWorkloads } from '../adapters/k3s/apps/workloads.ts'
 import { KubeApi } from '../adapters/k3s/kube-api.ts'
 import { layoutUnder } from '../adapters/k3s/layout.ts'
 import { HelmProgram } from '../apps/helm.ts'
-import { openPackFiles, writeStream } from '../apps/pack.ts'
+import { openPack, openPackFiles, writeStream } from '../apps/pack.ts'
 import { appPaths } from '../apps/places.ts'
 import type { AppPorts, OpenPack } from '../apps/ports.ts'
 import { refused, unusable } from '../apps/release.ts'
@@ -18,7 +19,6 @@ import { readStick } from '../apps/stick-files.ts'
 import type { AgentConfig } from '../config/index.ts'
 import { exists, namesIn } from '../system/files.ts'
 import type { Environment } from '../system/proxy.ts'
-import { thisProgram } from '../system/this-program.ts'
 
 // Composition root of the agent's applications. Only a node that has met one loads it.
 
@@ -42,19 +42,19 @@ export function createAppPorts({ root, k3sPath, config }: AppPortsInit, environm
       directory: join(layout.agent, 'containerd'),
       imagesOfPods: (node) => imagesOfPods(kube, node),
     }),
-    helm(release, pathOf, signal) {
+    helm(release, namespaces, pathOf, signal) {
       const program = release.helm[architecture]
       if (program === undefined)
         throw refused(`${release.name} ${release.version} is not built for ${architecture}`)
-      return new HelmProgram({
+      const helm = new HelmProgram({
         run: runProgram,
         program: pathOf(program),
-        muster: thisProgram(),
         kubeconfig: layout.kubeconfig,
         release,
         pathOf,
         signal,
       })
+      return new HelmParts({ api, helm, release, namespaces, signal })
     },
     async openChannel(reference, known, signal) {
       const { accessOf } = await import('../os/install/registries.ts')
@@ -117,10 +117,16 @@ function offsiteOf(
         if (directory === undefined) await rm(path, { force: true })
       }
     },
-    async find(ending) {
-      if (directory === undefined) return undefined
-      const name = (await namesIn(directory)).find((each) => each.endsWith(ending))
-      return name === undefined ? undefined : openPackFiles(name, [join(directory, name)])
+    async find(ending, whole, signal) {
+      const name = directory && (await namesIn(directory)).find((each) => each.endsWith(ending))
+      if (name) return openPackFiles(name, [join(directory!, name)])
+      const { s3 } = backup
+      if (s3 === undefined || whole === undefined) return undefined
+      const { getRange, sizeOf } = await import('../adapters/backups/s3.ts')
+      const object = { name: whole, signal, environment }
+      const bytes = await sizeOf(s3, object)
+      const read = (offset: number, count: number): Promise<Buffer> => getRange(s3, object, offset, count)
+      return bytes === undefined ? undefined : openPack(whole, [{ bytes, read }])
     },
   }
 }

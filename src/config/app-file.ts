@@ -16,6 +16,14 @@ export interface PartFile {
   readonly example_values: readonly string[]
   readonly api_versions: readonly string[]
   readonly test: boolean
+  readonly wait: boolean
+  readonly no_hooks: boolean
+  readonly skip_crds: boolean
+  readonly skip_schema_validation: boolean
+  readonly validate: boolean
+  readonly server_side: boolean
+  readonly force: boolean
+  readonly plain_http: boolean
 }
 
 export interface ImageFile {
@@ -41,6 +49,7 @@ export interface AppFile {
 const name = z.string().regex(namePattern, 'must be up to 53 lowercase letters, digits and dashes')
 const word = z.string().min(1)
 const words = z.array(word).max(32).default([])
+const [on, off] = [z.boolean().default(true), z.boolean().default(false)]
 const time = z.string().regex(/^\d+[smh]$/, 'must be a time such as 30s or 5m')
 
 const part = z.strictObject({
@@ -53,7 +62,15 @@ const part = z.strictObject({
   values: words,
   example_values: words,
   api_versions: words,
-  test: z.boolean().default(false),
+  test: off,
+  wait: on,
+  no_hooks: off,
+  skip_crds: off,
+  skip_schema_validation: off,
+  validate: on,
+  server_side: on,
+  force: off,
+  plain_http: off,
 })
 
 const schema: z.ZodType<AppFile> = z.strictObject({

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { createReport } from './diagnostics.ts'
 import type { Diagnostic } from './diagnostics.ts'
-import { reportIssues } from './issues.ts'
+import { reportIssues, withWrittenTexts } from './issues.ts'
 import type { JsonSchema } from './json-schema.ts'
 import { locate, positionOf, toPlain } from './positions.ts'
 import type { ConfigSource } from './positions.ts'
@@ -34,8 +34,9 @@ export function readStrictYaml<Value>(
     report.error({ file: source.path, line: 1, column: 1 }, '', 'the file is empty')
     return { diagnostics: report.finish() }
   }
-  const plain = toPlain(root)
-  const parsed = schema.safeParse(plain)
+  const first = schema.safeParse(toPlain(root))
+  const plain = (!first.success && withWrittenTexts(toPlain(root), first.error.issues, root)) || toPlain(root)
+  const parsed = first.success ? first : schema.safeParse(plain)
   if (parsed.success) {
     check(parsed.data, (path, message, suggestion) =>
       report.error(positionOf(root, path), path.join('.'), message, suggestion),

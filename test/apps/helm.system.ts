@@ -1,219 +1,354 @@
-// Proves with real Helm and a real Kubernetes API, without pods, that no upgrade, rollback or removal deletes a claim.
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
-import { runProgram } from '../../src/adapters/exec.ts'
-import { AdminApi } from '../../src/adapters/k3s/apps/admin-api.ts'
+// Proves with real Helm and a real Kubernetes API, without pods, that a release does what plain Helm or kubectl would,
+// deletes no data, says the truth, and has a way back.
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import fc from 'fast-check'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { stringify } from 'yaml'
+import { compareWithPlain } from '../../scripts/compare/compare.ts'
 import { KubeLedger } from '../../src/adapters/k3s/apps/ledger.ts'
 import { KubeWorkloads } from '../../src/adapters/k3s/apps/workloads.ts'
-import { KubeApi } from '../../src/adapters/k3s/kube-api.ts'
 import type { KubeObject } from '../../src/adapters/k3s/kube-objects.ts'
-import { layoutUnder } from '../../src/adapters/k3s/layout.ts'
 import { NodeStatus } from '../../src/adapters/k3s/node-status.ts'
-import { chartOf } from '../../src/apps/chart.ts'
-import { HelmProgram } from '../../src/apps/helm.ts'
-import { parseObjects } from '../../src/apps/objects.ts'
+import { jsonOf } from '../../src/apps/objects.ts'
 import type { AppRecord } from '../../src/apps/record.ts'
-import type { AppPart } from '../../src/apps/release.ts'
-import { providePodTools } from '../../src/lab/pod-tools.ts'
-import { thisProgram } from '../../src/system/this-program.ts'
+import type { AppRelease } from '../../src/apps/release.ts'
+import { ApiServer } from '../support/api-server.ts'
+import { AppSite } from '../support/app-site.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { provideHelm } from '../support/tools.ts'
 
-const root = mkdtempSync(join(tmpdir(), 'muster-helm-test-'))
-const layout = layoutUnder(root)
-/** k3s' port is fixed, so each run has a loopback address of its own. */
-const address = `127.58.${(process.pid >> 7) % 256}.${1 + (process.pid % 128)}`
-const kube = new KubeApi(layout, address)
-const api = new AdminApi(kube)
-const workloads = new KubeWorkloads(api)
-const servers: ChildProcess[] = []
-const patiently = { timeout: 120_000 * timeFactor, interval: 500 }
-const digest = `sha256:${'a'.repeat(64)}`
-let program = ''
+const server = new ApiServer()
+const { api, kube } = server
+const timeout = 300_000 * timeFactor
+const patiently = { timeout, interval: 200 }
 
-beforeAll(async () => {
-  const tools = await providePodTools(console.log)
-  program = await provideHelm()
-  const [cert, key] = ['crt', 'key'].map((ending) => join(layout.tls, `client-admin.${ending}`))
-  mkdirSync(layout.tls, { recursive: true })
-  execFileSync(
-    'openssl',
-    `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=system:masters/CN=admin -addext subjectAltName=IP:${address} -keyout ${key} -out ${cert}`.split(
-      ' ',
-    ),
-    { stdio: 'ignore' },
-  )
-  copyFileSync(cert!, join(layout.tls, 'server-ca.crt'))
-  const start = (path: string, flags: string): number =>
-    servers.push(spawn(path, flags.split(/\s+/), { stdio: 'ignore' }))
-  const etcd = `http://${address}:2379`
-  start(
-    'etcd',
-    `--data-dir=${root}/etcd --listen-client-urls=${etcd} --advertise-client-urls=${etcd} --listen-peer-urls=http://${address}:2380`,
-  )
-  start(
-    join(tools, 'kube-apiserver'),
-    `--etcd-servers=${etcd} --bind-address=${address} --advertise-address=${address} --endpoint-reconciler-type=none
-    --tls-cert-file=${cert} --tls-private-key-file=${key} --client-ca-file=${cert} --service-account-issuer=test --enable-priority-and-fairness=false
-    --service-account-key-file=${cert} --service-account-signing-key-file=${key} --disable-admission-plugins=StorageObjectInUseProtection`,
-  )
-  writeFileSync(
-    join(root, 'kubeconfig'),
-    `current-context: a
-contexts: [{ name: a, context: { cluster: a, user: a } }]
-clusters: [{ name: a, cluster: { server: "https://${address}:6443", certificate-authority: ${cert} } }]
-users: [{ name: a, user: { client-certificate: ${cert}, client-key: ${key} } }]`,
-  )
-  await vi.waitUntil(async () => (await kube.ask('server', { path: '/readyz' }))?.status === 200, patiently)
-  await vi.waitFor(() => workloads.writeSecrets('shop', { db: { password: btoa('secret') } }), patiently)
-}, 3 * patiently.timeout)
+beforeAll(() => server.start(), timeout)
+afterAll(() => server.stop())
 
-afterAll(async () => {
-  await Promise.all(servers.filter((each) => each.kill('SIGKILL')).map((each) => once(each, 'exit')))
-  rmSync(root, { recursive: true })
-})
+const object = (apiVersion: string, kind: string, name: string, rest = '', annotations = ''): string =>
+  `---\napiVersion: ${apiVersion}\nkind: ${kind}\nmetadata: { name: ${name}, annotations: { ${annotations} } }\n${rest}\n`
+const page = (name: string, text = ''): string => object('v1', 'ConfigMap', name, `data: { text: "${text}" }`)
+const pod = (container = ''): string => `containers: [{ name: main, image: "web:1", ${container} }]`
+const fails = 'fails: "yes"'
+const web = (container = '', spec = '', annotations = ''): string =>
+  object(
+    'apps/v1',
+    'Deployment',
+    'web',
+    `spec: { selector: { matchLabels: { a: b } }, template: { metadata: { labels: { a: b } }, spec: { ${pod(container)} } }, ${spec} }`,
+    annotations,
+  )
+const broken = web('args: [broken]', '', fails)
+const job = (name: string, annotations: string, container = ''): string =>
+  object(
+    'batch/v1',
+    'Job',
+    name,
+    `spec: { template: { spec: { restartPolicy: Never, ${pod(container)} } } }`,
+    annotations,
+  )
+const claim = (name: string, annotations = '', mode = 'ReadWriteOnce'): string =>
+  object(
+    'v1',
+    'PersistentVolumeClaim',
+    name,
+    `spec: { accessModes: [${mode}], resources: { requests: { storage: 1Mi } } }`,
+    annotations,
+  )
+const crd = (group: string, field: string, more = ''): string =>
+  object(
+    'apiextensions.k8s.io/v1',
+    'CustomResourceDefinition',
+    `tills.${group}`,
+    `spec: { group: ${group}, scope: Namespaced, names: { kind: Till, plural: tills }, versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object, properties: { ${field}: { type: string }, status: { type: object, x-kubernetes-preserve-unknown-fields: true } } } } }${more}] }`,
+  )
 
-function helmOf(
-  yaml: string,
-  timeoutSeconds = 60 * timeFactor,
-  helm = program,
-): readonly [HelmProgram, AppPart] {
-  const path = join(mkdtempSync(join(root, 'chart-')), 'blob')
-  writeFileSync(path, chartOf('web', '1.0.0', parseObjects(yaml)))
-  const release = {
-    namespace: 'shop',
-    version: '1.0.0',
-    timeoutSeconds,
-    adopts: false,
-    images: [{ name: 'docker.io/library/nginx:1', digest, platforms: {} }],
+/** An application with one part, in a namespace of its name. */
+class App extends AppSite {
+  readonly name: string
+  readonly directory = mkdtempSync(join(server.root, 'app-'))
+  #builds = 0
+
+  constructor(name: string) {
+    super(server)
+    this.name = name
   }
-  return [
-    new HelmProgram({
-      run: runProgram,
-      program: helm,
-      muster: thisProgram(),
-      kubeconfig: join(root, 'kubeconfig'),
-      release,
-      pathOf: () => path,
-      signal: new AbortController().signal,
-    }),
-    { name: 'web', chart: { sha256: '', bytes: 0, list: '' }, values: [], apiVersions: [], isTested: false },
-  ]
+
+  write(path: string, text: string): string {
+    const file = join(this.directory, path)
+    mkdirSync(dirname(file), { recursive: true })
+    writeFileSync(file, text)
+    return file
+  }
+
+  chart(template: string): string {
+    this.write('web/templates/all.yaml', template)
+    return dirname(this.write('web/Chart.yaml', '{ apiVersion: v2, name: web, version: 1.0.0 }'))
+  }
+
+  /** One with an object that `fails` gets a short timeout. */
+  release(
+    text: string,
+    { part = {}, isChart = false, ...more }: Record<string, unknown> = {},
+  ): Promise<AppRelease> {
+    const source = isChart ? { chart: this.chart(text) } : { manifests: this.write('web.yaml', text) }
+    const seconds = (text.includes(fails) ? 2 : 60) * timeFactor
+    const parts = [{ name: 'web', ...source, ...(part as object) }]
+    const file = {
+      name: this.name,
+      version: `${++this.#builds}`,
+      settle: '0s',
+      timeout: `${seconds}s`,
+      parts,
+      ...more,
+    }
+    return this.build(this.write('app.yaml', JSON.stringify(file)))
+  }
+
+  /** Returns the message of a failure, or `running`. */
+  async run(text: string, more?: Record<string, unknown>): Promise<string> {
+    const { message, step } = await this.apply(await this.release(text, more))
+    return message || step
+  }
+
+  kubectl(words: string): Promise<string> {
+    return server.run('kubectl', '-n', this.name, ...words.split(' '))
+  }
+
+  async names(resource: string): Promise<readonly string[]> {
+    const group = resource === 'jobs' ? 'apis/batch' : 'api'
+    return (await api.list<KubeObject>(`/${group}/v1/namespaces/${this.name}/${resource}`)).map(
+      ({ metadata }) => metadata.name,
+    )
+  }
+
+  get web(): Promise<string> {
+    return api.find({ path: `/apis/apps/v1/namespaces/${this.name}/deployments/web` }).then(JSON.stringify)
+  }
+
+  installWithHelm(template: string): Promise<string> {
+    return server.run('helm', 'install', 'web', this.chart(template), '-n', this.name, '--create-namespace')
+  }
 }
 
-const inShop = '/api/v1/namespaces/shop'
-const names = async (resource: string): Promise<readonly string[]> =>
-  (await api.list<KubeObject>(`${inShop}/${resource}`)).map(({ metadata }) => metadata.name)
-const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } }
-
-it(
-  'keeps claims and their owners through a failed upgrade, its rollback and a removal',
-  { timeout: 3 * patiently.timeout },
-  async () => {
-    const first = ['page', 'owner']
-      .map(
-        (name) =>
-          `---\n{ apiVersion: v1, kind: ConfigMap, metadata: { name: ${name} }, data: { text: "{{ x }}" } }\n`,
-      )
-      .join('')
-    const [helm, part] = helmOf(first)
-    expect(await helm.state('web')).toEqual({ revision: 0, isPending: false })
-    await helm.upgrade(part, '')
-    expect(await api.find({ path: `${inShop}/configmaps/page` })).toMatchObject({ data: { text: '{{ x }}' } })
-
-    // Nothing becomes ready here.
-    const [next] = helmOf(
-      `${first}---
-{ apiVersion: v1, kind: PersistentVolumeClaim, metadata: { name: data }, spec: ${JSON.stringify(claim)} }
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: { name: web }
-spec:
-  selector: { matchLabels: { app: web } }
-  template:
-    metadata: { labels: { app: web } }
-    spec:
-      containers: [{ name: web, image: "nginx:1" }]
-      volumes: [{ name: page, configMap: { name: page, defaultMode: 0755 } }]
-`,
-      1,
-    )
-    await expect(next.upgrade(part, '')).rejects.toMatchObject({ code: 'ERR_APP_REFUSED' })
-    expect(await api.find({ path: '/apis/apps/v1/namespaces/shop/deployments/web' })).toMatchObject({
-      spec: {
-        template: {
-          spec: {
-            containers: [{ image: `docker.io/library/nginx:1@${digest}` }],
-            volumes: [{ configMap: { defaultMode: 0o755 } }],
-          },
-        },
-      },
+describe.concurrent('a release', { timeout }, () => {
+  it('keeps claims and all their owners through a failed upgrade, its rollback and a removal', async () => {
+    const app = new App('claims')
+    expect(await app.run(page('page', '{{ x }}') + page('owner') + page('other') + web())).toBe('running')
+    const owned = (name: string): object[] => [{ apiVersion: 'v1', kind: 'ConfigMap', name, uid: '1' }]
+    const create = (resource: string, body: object): Promise<unknown> =>
+      api.send({ path: `/api/v1/namespaces/claims/${resource}`, method: 'POST', body })
+    await create('configmaps', { metadata: { name: 'set', ownerReferences: owned('owner') } })
+    const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } }
+    await create('persistentvolumeclaims', {
+      metadata: { name: 'owned', ownerReferences: owned('set') },
+      spec,
     })
-    expect((await workloads.health('shop', ['web'])).unready).toEqual(['Deployment web'])
-    expect(await workloads.diagnose('shop', ['web'])).toEqual([
-      expect.stringContaining('claim data is Pending'),
+    expect(await app.diff(await app.release(page('page', '{{ x }}') + web()))).toEqual([
+      'keep ConfigMap owner',
+      'prune ConfigMap other',
     ])
-    await helm.rollback('web', (await helm.state('web')).revision)
-    expect((await workloads.health('shop', ['web'])).unready).toEqual([])
+    expect(await app.run(claim('data') + broken)).toMatch(/Deployment.*web.*Rolled back to 1\.$/)
+    expect((await app.remove()).step).toBe('removed')
+    expect([await app.names('persistentvolumeclaims'), await app.names('configmaps'), await app.web]).toEqual(
+      [['data', 'owned'], ['owner', 'set'], undefined],
+    )
+  })
 
-    const metadata = {
-      name: 'owned',
-      ownerReferences: [{ apiVersion: 'v1', kind: 'ConfigMap', name: 'owner', uid: '1' }],
+  it("takes over Helm's release only when told, goes back to it, and keeps its namespace", async () => {
+    const app = new App('takeover')
+    const base = object('v1', 'Namespace', 'takeover')
+    await app.installWithHelm(base + claim('data') + web('args: [serving]'))
+    expect(await app.run(base + web(), { isChart: true })).toMatch(/adopt: true.*Nothing was changed/)
+    expect(await app.run(base + broken, { adopt: true })).toMatch(/Rolled back to what ran before\.$/)
+    expect([await app.web, app.record!.installed]).toEqual([expect.stringContaining('serving'), []])
+    const next = await app.release(base + web(), { isChart: true, adopt: true })
+    expect(await app.diff(next)).toEqual([
+      expect.stringMatching(/^change Deployment web.*serving -> \(none\)/),
+      'keep PersistentVolumeClaim data',
+    ])
+    expect((await app.apply(next)).notes).toEqual([
+      expect.stringContaining('helm rollback web 3 -n takeover'),
+    ])
+    expect(await app.kubectl('get namespace takeover')).toContain('Active')
+    expect(await app.names('persistentvolumeclaims')).toEqual(['data'])
+  })
+
+  it("gives kubectl's objects back if their takeover fails", async () => {
+    const app = new App('adopted')
+    await app.kubectl(
+      `apply -f ${app.write('old.yaml', object('v1', 'Namespace', 'adopted') + web('args: [serving]'))}`,
+    )
+    expect(await app.run(web())).toMatch(/Deployment web already.*adopt: true/)
+    expect(await app.run(broken + page('new'), { adopt: true })).toMatch(/Rolled back to what ran before\.$/)
+    expect(await app.web).toContain('serving')
+    expect([await app.names('configmaps'), await app.names('secrets')]).toEqual([[], []])
+  })
+
+  it('is installed with its hooks after a failed installation, whose other objects go', async () => {
+    const app = new App('hooks')
+    const hooks = job('schema', 'helm.sh/hook: post-install') + claim('early', 'helm.sh/hook: pre-install')
+    expect(await app.run(broken + page('first') + hooks)).toMatch(/no version to roll back to/)
+    const uid = (): Promise<string> => app.kubectl('get pvc early -o jsonpath={.metadata.uid}')
+    const before = await uid()
+    expect(await app.run(web() + hooks)).toBe('running')
+    expect([await app.names('jobs'), await app.names('configmaps'), await uid()]).toEqual([
+      ['schema'],
+      [],
+      before,
+    ])
+  })
+
+  it('goes back by hand without its migration, and with its CRD', async () => {
+    const app = new App('back')
+    const version = (field: string, more = ''): string =>
+      crd('back.example.com', field) +
+      page('page', field) +
+      job('migrate', `helm.sh/hook: pre-upgrade, ${more}`)
+    const fields = (): Promise<string> => app.kubectl('get crd tills.back.example.com -o jsonpath={.spec}')
+    await app.run(version('printer', fails), { timeout: `${60 * timeFactor}s` })
+    expect(await app.diff(await app.release(version('device')))).toContainEqual(
+      expect.stringMatching(/^change CustomResourceDefinition.*device/),
+    )
+    expect(await app.run(version('device') + broken)).toMatch(/Rolled back to 1/)
+    expect(await fields()).toContain('printer')
+    expect(await app.run(version('device'))).toBe('running')
+    expect(await app.rollBack()).toMatchObject({ step: 'running', running: { version: '1' } })
+    expect([await fields(), await app.kubectl('get cm page -o jsonpath={.data.text}')]).toEqual([
+      expect.stringContaining('printer'),
+      'printer',
+    ])
+  })
+
+  it('fails once, whatever the words in a status or however fast a hook fails', async () => {
+    const app = new App('once')
+    const till = (rest = ''): string =>
+      crd('once.example.com', 'a') + object('once.example.com/v1', 'Till', 'front', rest, rest && fails)
+    expect(await app.run(till())).toBe('running')
+    const down = 'status: { conditions: [{ type: Ready, status: "False", message: "connection refused" }] }'
+    expect(await app.run(till(down))).toMatch(/Rolled back to 1/)
+    expect(
+      await app.run(till() + job('migrate', `helm.sh/hook: pre-upgrade, ${fails}`), { timeout: '10m' }),
+    ).toMatch(/migrate.*Rolled back to 1/)
+    expect([app.retries, (await app.names('secrets')).length]).toEqual([[], 5])
+  })
+
+  it("has a diff that knows the cluster's kinds, its Secrets and edits with kubectl", async () => {
+    const app = new App('truth')
+    const release = await app.release(
+      `{{ $old := lookup "v1" "Secret" .Release.Namespace "db" }}
+${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.password }}{{ else }}{{ randAlphaNum 12 | b64enc }}{{ end }}" }')}
+{{ if .Capabilities.APIVersions.Has "policy/v1/PodDisruptionBudget" }}\n${page('gated')}{{ end }}\n${web('', 'replicas: 1')}`,
+      { isChart: true },
+    )
+    await app.apply(release)
+    expect([await app.diff(release), await app.names('configmaps')]).toEqual([[], ['gated']])
+    await app.kubectl('set env deploy/web PAYMENTS=sandbox')
+    await app.kubectl('scale deploy/web --replicas=2')
+    expect(await app.diff(release)).toEqual([
+      expect.stringMatching(/^change Deployment web; spec.replicas: 2 -> 1; \S+env\[PAYMENTS\]: stays[^;]*$/),
+    ])
+    expect((await app.apply(release)).notes).toEqual([
+      expect.stringMatching(/stay: \S+PAYMENTS\] of Deployment web\.$/),
+    ])
+  })
+
+  it('gets through where kubectl does, and with a claim that no pod mounts', async () => {
+    const app = new App('through')
+    expect(await app.run(web())).toBe('running')
+    expect(await app.run(web('', 'strategy: { type: Recreate }'))).toBe('running')
+    const twice = web('env: [{ name: TZ, value: a }, { name: TZ, value: b }]')
+    expect(await app.run(twice + claim('nightly', fails), { timeout: `${60 * timeFactor}s` })).toBe('running')
+    expect((await app.rollBack()).step).toBe('running')
+    expect(await app.web).toContain('Recreate')
+  })
+
+  it('is refused before anything changes, with the option that lets it through', async () => {
+    const app = new App('options')
+    const first = job('load', '') + claim('data')
+    await app.run(first)
+    const refusals = [
+      [first + web('ports: [{ containerPort: 0 }]'), /Deployment web.*containerPort.*`validate: false`/],
+      [job('load', '') + claim('data', '', 'ReadWriteMany'), /PersistentVolumeClaim data.*would delete data/],
+      [first + object('none.example.com/v1', 'Till', 'a'), /no matches for kind "Till"/],
+      [first + web('replica: 1'), /unknown field.*`server_side: false`/, { server_side: false }],
+      [job('load', '', 'args: [next]'), /Job load.*`force: true`/, { force: true }],
+    ] as const
+    for (const [text, cause, part] of refusals) {
+      expect(await app.run(text)).toMatch(new RegExp(`${cause.source}.*Nothing was changed`))
+      if (part) expect(await app.run(text, { part })).toBe('running')
     }
-    await api.send({
-      path: `${inShop}/persistentvolumeclaims`,
-      method: 'POST',
-      body: { metadata, spec: claim },
+  })
+
+  it('goes on after Helm was killed', async () => {
+    const app = new App('killed')
+    app.program = join(app.directory, 'mortal')
+    writeFileSync(app.program, `#!/bin/sh\necho $$ >"$0.pid"\nexec ${server.programs.helm} "$@"`, {
+      mode: 0o700,
     })
-    await helm.uninstall('web', (await workloads.protectClaims(['shop'])).hasOwners)
-    expect([
-      await names('persistentvolumeclaims'),
-      await names('configmaps'),
-      await names('secrets'),
-    ]).toEqual([['data', 'owned'], ['owner'], ['db']])
+    const outcome = app.run(broken, { timeout: `${60 * timeFactor}s` })
+    await vi.waitUntil(() => app.web, patiently)
+    process.kill(Number(readFileSync(`${app.program}.pid`, 'utf8')), 'SIGKILL')
+    await vi.waitUntil(async () => (await app.names('secrets')).length === 2, patiently)
+    await app.kubectl('annotate deploy/web fails-')
+    expect([await outcome, app.retries.length]).toEqual(['running', 1])
+  })
+
+  it('sends any text as kubectl does, in any style of YAML', async () => {
+    const app = new App('text')
+    const units = [
+      ...' \t\n\r\\"\'#:-{}|>%aé😀\u0085\u2028\u007F\u0001',
+      '---',
+      '\n\n',
+      '{{',
+      '\n ',
+      'null',
+      '0755',
+    ]
+    const seed = Number(process.env['MUSTER_TEST_SEED'] ?? Date.now())
+    const texts = fc.sample(fc.string({ unit: fc.constantFrom(...units), maxLength: 12 }), {
+      seed,
+      numRuns: 40,
+    })
+    const styles = ['BLOCK_LITERAL', 'BLOCK_FOLDED', 'QUOTE_SINGLE', 'QUOTE_DOUBLE'] as const
+    const documents = texts.map((text, at) => {
+      // The Secrets are edited, since the part has a claim.
+      const [kind, key] = at % 8 < 4 ? ['ConfigMap', 'data'] : ['Secret', 'stringData']
+      const fields = { apiVersion: 'v1', kind, metadata: { name: `t${at}` }, [key]: { text } }
+      const isPlain = /^[\n -~é😀]*$/u.test(text) && !/^\s/.test(text)
+      return `---\n${isPlain ? stringify(fields, { defaultStringType: styles[at % 4]!, defaultKeyType: 'PLAIN' }) : jsonOf(fields)}`
+    })
+    const odd = [
+      "data:\n  text: 'The till is off.\n\n    '",
+      'data:\n  text: >\n    backup \\\n      --all',
+      'data:\n  text: |+\n    last\n\n',
+      'data: { a: b,\nc: d }',
+    ].map((rest, at) => object('v1', 'ConfigMap', `odd${at}`, rest))
+    const all = [...odd, ...documents, claim('data')].join('')
+    expect(await app.run(all)).toBe('running')
+    await server.run('kubectl', 'create', 'namespace', 'plain')
+    await server.run('kubectl', 'create', '-n', 'plain', '-f', app.write('plain.yaml', all))
+    const dataIn = async (namespace: string): Promise<unknown> => {
+      const lists = ['configmaps', 'secrets'].map((each) =>
+        api.list<KubeObject & { data: object }>(`/api/v1/namespaces/${namespace}/${each}`),
+      )
+      return (await Promise.all(lists))
+        .flat()
+        .flatMap(({ metadata: { name }, data }) => (name.startsWith('sh.helm') ? [] : [{ name, data }]))
+    }
+    expect(await dataIn('text'), `seed ${seed}`).toEqual(await dataIn('plain'))
+  })
+})
+
+it.each(['shop', 'till'])(
+  'installs, upgrades and rolls back %s as plain Helm or kubectl does',
+  { timeout },
+  async (name) => {
+    expect(await compareWithPlain(server, join(import.meta.dirname, 'compared', name))).toMatchObject({
+      differences: [],
+    })
   },
 )
-
-it('rolls back to a kept object that the failed release has dropped, also after an interruption', async () => {
-  const [helm, part] = helmOf(
-    '{ apiVersion: v1, kind: ConfigMap, metadata: { name: kept, annotations: { helm.sh/resource-policy: keep } } }',
-  )
-  await helm.upgrade(part, '')
-  const [next] = helmOf(
-    `{ apiVersion: v1, kind: PersistentVolumeClaim, metadata: { name: waits }, spec: ${JSON.stringify(claim)} }`,
-    undefined,
-    join(root, 'mortal'),
-  )
-  writeFileSync(join(root, 'mortal'), `#!/bin/sh\necho $$ >"$0.pid"\nexec ${program} "$@"`, { mode: 0o700 })
-  const killed = next.upgrade(part, '').catch(String)
-  await vi.waitFor(async () => expect(await names('persistentvolumeclaims')).toContain('waits'), patiently)
-  process.kill(Number(readFileSync(join(root, 'mortal.pid'), 'utf8')), 'SIGKILL')
-  await killed
-  expect(await helm.state('web')).toEqual({ revision: 1, isPending: true })
-  await workloads.unblockHelm('shop', 'web')
-  expect(await helm.state('web')).toEqual({ revision: 1, isPending: false })
-  await helm.rollback('web', 1)
-  expect(await helm.state('web')).toEqual({ revision: 3, isPending: false })
-})
-
-it('applies the CRDs that Helm would not upgrade', async () => {
-  const [helm, part] = helmOf(`apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: { name: tills.example.com }
-spec:
-  group: example.com
-  scope: Namespaced
-  names: { kind: Till, plural: tills }
-  versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }]`)
-  await workloads.apply((await helm.render(part, '', await workloads.kubeVersion())).crds)
-  await helm.upgrade({ ...part, name: 'crds' }, '')
-  expect(await api.list('/apis/apiextensions.k8s.io/v1/customresourcedefinitions')).toHaveLength(1)
-})
 
 it('lets only one server write a record or take the Lease', async () => {
   const [ledger, record] = [new KubeLedger(api), { name: 'shop', serial: 1 } as AppRecord]
@@ -246,18 +381,13 @@ it("shows muster on a Node, beside the kubelet's conditions", async () => {
     isWarning: true,
     timeMs: Date.now(),
   })
-  await workloads.setTaint('n', true)
+  await new KubeWorkloads(api).setTaint('n', true)
   const node = await api.send<KubeObject>({ path: '/api/v1/nodes/n' })
   expect(node.status?.conditions?.map((each) => `${each.type} ${each.status}`).toSorted()).toEqual([
     'MusterBackedUp Unknown',
     'Ready True',
   ])
-  const described = await runProgram([
-    join(await providePodTools(console.log), 'kubectl'),
-    `--kubeconfig=${root}/kubeconfig`,
-    `--cache-dir=${root}`,
-    'describe',
-    'node',
-  ])
-  expect(described.stdout).toMatch(/muster\/version=1.*muster\/awaiting-images.*Warning +AppFailed/s)
+  expect(await server.run('kubectl', 'describe', 'node')).toMatch(
+    /muster\/version=1.*muster\/awaiting-images.*Warning +AppFailed/s,
+  )
 })

@@ -1,4 +1,5 @@
 import { createPrivateKey, type KeyObject } from 'node:crypto'
+import { edited } from '../../../src/apps/edits.ts'
 import { parseObjects } from '../../../src/apps/objects.ts'
 import { packOf, streamPack, writeStream } from '../../../src/apps/pack.ts'
 import type { AppPorts, Helm, Ledger, Versioned } from '../../../src/apps/ports.ts'
@@ -54,17 +55,15 @@ export function appPortsOf(
     ledger: ledgerOf(cluster),
     helm: (release) => helmOf(cluster, release),
     workloads: {
-      kubeVersion: async () => 'v1.36.3',
       hasSecret: async (_, name) => name in cluster().secrets,
       writeSecrets: async (_, secrets) => void Object.assign(cluster().secrets, secrets),
-      apply: nothing,
+      deleteSecrets: async (_, names) =>
+        names.forEach((name) => delete (cluster().secrets as Record<string, unknown>)[name]),
       disown: nothing,
       unstick: nothing,
-      async unblockHelm(_, part) {
-        for (const each of cluster().helm[part] ?? []) if (each.status === 'pending') each.status = 'failed'
-      },
       setTaint: nothing,
-      protectClaims: async () => ({ claims: 'db' in cluster().helm ? ['data'] : [], hasOwners: false }),
+      claims: async () => ({ claims: 'db' in cluster().helm ? ['shop/data'] : [], hasOwners: false }),
+      imagesIn: async () => [],
       health: async () => ({
         unready: web().endsWith('-broken') ? ['Deployment web'] : [],
         restarts: { 'web-0': web().endsWith('-crashing') ? restarts++ : 0 },
@@ -108,31 +107,39 @@ function ledgerOf(cluster: () => AppCluster): Ledger {
 }
 
 function helmOf(cluster: () => AppCluster, release: AppRelease): Helm {
-  const deploy = (name: string, version: string): void => {
+  const uninstall = async (name: string): Promise<void> => void delete cluster().helm[name]
+  const deploy = (name: string, version: string): [] => {
+    for (const each of cluster().helm[name] ?? []) if (each.status === 'pending') each.status = 'failed'
     ;(cluster().helm[name] ??= []).push({ version, status: 'pending' })
     const isBroken = name === 'web' && version.endsWith('-broken')
     cluster().helm[name]!.at(-1)!.status = isBroken ? 'failed' : 'deployed'
     if (isBroken) throw refused('`helm upgrade web` failed: context deadline exceeded')
+    return []
   }
   return {
     // The site's values stand for what they render.
-    render: async (_, values) => ({ objects: parseObjects(values), crds: [] }),
+    plan: async ({ values }) => ({
+      objects: edited(parseObjects(values), { ...release, isTested: false }),
+      foreign: [],
+      changes: [],
+    }),
+    planRemoval: async () => [],
     manifest: async () => [],
     async state(name) {
       const all = cluster().helm[name] ?? []
       return {
         revision: 1 + all.findLastIndex(({ status }) => status === 'deployed'),
-        isPending: all.at(-1)?.status === 'pending',
+        exists: all.length > 0,
       }
     },
-    async upgrade({ name }) {
-      if (cluster().helm[name]?.at(-1)?.status === 'pending')
-        throw refused('another operation is in progress')
-      deploy(name, release.version)
-    },
+    apply: async ({ part }) => deploy(part.name, release.version),
     test: async () => undefined,
-    rollback: async (name, revision) => deploy(name, cluster().helm[name]![revision - 1]!.version),
-    uninstall: async (name) => void delete cluster().helm[name],
+    rollback: async (name, revision) =>
+      revision === 0
+        ? uninstall(name).then(() => [])
+        : deploy(name, cluster().helm[name]![revision - 1]!.version),
+    restoreCrds: async () => [],
+    uninstall,
   }
 }
 

@@ -2,7 +2,7 @@ import { createHash, createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import type { ClientRequest, IncomingMessage } from 'node:http'
-import { text as readText } from 'node:stream/consumers'
+import { buffer, text as readText } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import type { S3Target } from '../../core/ports.ts'
 import { sendRequest } from '../../system/http.ts'
@@ -57,6 +57,21 @@ export function getObject(target: S3Target, read: S3Read): AsyncIterable<Uint8Ar
   return get(target, urlOf(target, keyOf(target, read.name)), read)
 }
 
+/** Fewer bytes at the object's end. */
+export function getRange(target: S3Target, read: S3Read, offset: number, bytes: number): Promise<Buffer> {
+  return buffer(
+    get(target, urlOf(target, keyOf(target, read.name)), read, `bytes=${offset}-${offset + bytes - 1}`),
+  )
+}
+
+/** Undefined if there is no such object. */
+export async function sizeOf(target: S3Target, read: S3Read): Promise<number | undefined> {
+  const url = urlOf(target, [])
+  url.search = `list-type=2&max-keys=1&prefix=${encodeSegment(keyOf(target, read.name).join('/'))}`
+  const size = /<Size>(\d+)</.exec(await readText(get(target, url, read)))?.[1]
+  return size === undefined ? undefined : Number(size)
+}
+
 /** The first thousand folders in a folder. */
 export async function listFolders(target: S3Target, read: S3Read): Promise<readonly string[]> {
   const url = urlOf(target, [])
@@ -69,15 +84,19 @@ async function* get(
   target: S3Target,
   url: URL,
   { signal, environment: ofMachine = {} }: S3Read,
+  range?: string,
 ): AsyncGenerator<Uint8Array> {
   const environment = environmentOf(target, ofMachine)
   const agent = outboundAgent(url, { environment, signal, silenceMs: silence.ms })
   const send = async (): Promise<IncomingMessage> => {
-    const headers = signedHeaders(target, 'GET', url, { sha256: createHash('sha256').digest('hex'), md5: '' })
+    const headers = {
+      ...signedHeaders(target, 'GET', url, { sha256: createHash('sha256').digest('hex'), md5: '' }),
+      ...(range && { range }),
+    }
     const response = await sendRequest({ url, headers, agent, silence, signal }).catch((error: unknown) => {
       throw unreached(url, environment, error)
     })
-    if (response.statusCode !== 200) await checkResponse(target, url, response)
+    if (response.statusCode !== 200 && response.statusCode !== 206) await checkResponse(target, url, response)
     return response
   }
   try {

@@ -10,13 +10,17 @@ export const agentProxyPort = 6444
 
 export interface KubeRequest {
   readonly path: string
-  readonly method?: 'GET' | 'POST' | 'PATCH' | 'DELETE'
+  readonly method?: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
   /** The path is a watch that ends within seconds. The answer's `body` lists its events. */
   readonly isWatch?: boolean
   /** Sent as JSON; a `Buffer` as it is. */
   readonly body?: object
   /** Default: a JSON merge patch. */
   readonly patch?: 'strategic-merge-patch+json' | 'apply-patch+yaml'
+  /** The items of the list have only their metadata. */
+  readonly isMetadataOnly?: boolean
+  /** For a request that may take longer than a poll. */
+  readonly timeoutMs?: number
 }
 
 /** An answer of the Kubernetes API. `body` is undefined if it is not JSON. */
@@ -91,6 +95,10 @@ export class KubeApi {
       url: `${address}${path}`,
       isPoll: method === 'GET' && address === this.supervisor,
       method,
+      timeoutMs: request.timeoutMs,
+      accept: request.isMetadataOnly
+        ? 'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1'
+        : undefined,
       ca,
       cert,
       key,

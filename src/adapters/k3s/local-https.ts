@@ -13,7 +13,7 @@ export interface HttpsResponse {
 /** One request to a server on this machine, or with `ca` to one elsewhere. */
 export interface HttpsRequest {
   readonly url: string
-  readonly method?: 'GET' | 'POST' | 'PATCH' | 'DELETE'
+  readonly method?: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
   readonly body?: string
   /** Of `body`; JSON by default. */
   readonly contentType?: string
@@ -27,6 +27,9 @@ export interface HttpsRequest {
   readonly authorization?: string
   /** It changes nothing and goes straight to this machine's own k3s or etcd, so it may use an open connection. */
   readonly isPoll?: boolean
+  /** The header of this name. */
+  readonly accept?: string | undefined
+  readonly timeoutMs?: number | undefined
 }
 
 /** On a slow disk or a busy machine, a ready k3s may take seconds to respond: it first does a quorum read from etcd. */
@@ -88,13 +91,13 @@ function clientOf(query: HttpsRequest): TlsClient {
 
 /** @throws where the certificates cannot be used */
 function optionsOf(query: HttpsRequest): Outgoing {
-  const { url, method = 'GET', body, contentType = 'application/json', ca, authorization } = query
+  const { url, method = 'GET', body, contentType = 'application/json', ca, authorization, accept } = query
   const client = url.startsWith('https:') ? clientOf(query) : undefined
   return {
     url,
     method,
     agent: (query.isPoll && client) ?? false,
-    signal: AbortSignal.timeout(answerTimeoutMs),
+    signal: AbortSignal.timeout(query.timeoutMs ?? answerTimeoutMs),
     rejectUnauthorized: ca !== undefined,
     ...(client && { secureContext: client.context }),
     ...(query.isAnyName === true ? { checkServerIdentity: () => undefined } : {}),
@@ -104,6 +107,7 @@ function optionsOf(query: HttpsRequest): Outgoing {
         ? {}
         : { 'content-type': contentType, 'content-length': Buffer.byteLength(body) }),
       ...(authorization === undefined ? {} : { authorization }),
+      ...(accept === undefined ? {} : { accept }),
     },
   }
 }

@@ -5,6 +5,13 @@ import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { usage } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
 
+/** What a shell or Docker Compose would take away. */
+const surprises = [
+  [/^(["']).*\1\s*$/, 'its quotes'],
+  [/\s#/, 'what looks like a comment'],
+  [/^\s|\s$/, 'the spaces around it'],
+] as const
+
 export async function editSecret(invocation: Invocation): Promise<void> {
   const {
     words: [app = '', name],
@@ -27,11 +34,7 @@ export async function editSecret(invocation: Invocation): Promise<void> {
   })
   for (const [each, data] of Object.entries(secrets))
     terminal.stdout.write(`${each}: ${Object.keys(data).join(', ')}\n`)
-  if (flags.isSet('delete'))
-    terminal.stderr.write(
-      `The site keeps its copy, which a rollback may need, until you run \`kubectl delete secret ${name}\` in its namespace.\n`,
-    )
-  else if (name !== undefined)
+  if (name !== undefined)
     terminal.stderr.write('The site gets this with the next `muster app apply` or stick.\n')
 }
 
@@ -48,7 +51,13 @@ async function entriesOf({ flags, terminal }: Invocation): Promise<readonly (rea
       .split(/\r?\n/)
       .entries()) {
       const [, key = '', value = ''] = /^\s*([^=]*)=(.*)$/.exec(line) ?? []
-      if (!/^\s*(#|$)/.test(line)) add(key, value, `${path}:${at + 1}`)
+      if (/^\s*(#|$)/.test(line)) continue
+      add(key, value, `${path}:${at + 1}`)
+      const kept = surprises.find(([pattern]) => pattern.test(value))?.[1]
+      if (kept)
+        terminal.stderr.write(
+          `warning: ${path}:${at + 1}: as with kubectl, the value of ${key} includes ${kept}\n`,
+        )
     }
   for (const given of flags.texts('from-file')) {
     const [, key = basename(given), path = given] = /^([^=]+)=(.+)$/.exec(given) ?? []

@@ -1,24 +1,22 @@
-import { readdir, readFile, stat } from 'node:fs/promises'
-import { basename, join, resolve } from 'node:path'
+import { readdir, stat } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
 import { chartOf } from '../../apps/chart.ts'
-import { helmError } from '../../apps/helm.ts'
 import { appLimits } from '../../apps/limits.ts'
-import { parseObjects, type Rendered } from '../../apps/objects.ts'
-import { type AppPart, megabytes } from '../../apps/release.ts'
-import { runProgram } from '../../components/app-tools.ts'
+import { documentsIn, jsonOf, type Rendered } from '../../apps/objects.ts'
+import { type AppPart, megabytes, type PartOptions } from '../../apps/release.ts'
 import type { PartFile } from '../../config/app-file.ts'
-import { messageOf } from '../../errors/index.ts'
-import { scratchDirectory } from '../../system/disposable.ts'
+import { parseJson } from '../../core/model/json.ts'
 import { unlessMissing } from '../../system/files.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import { findProgram } from './helm-programs.ts'
-import { addBytes, type Build, cannotBuild } from './build-context.ts'
+import { packaged } from './build-chart.ts'
+import { addBytes, type Build, type BuildTools, cannotBuild, output } from './build-context.ts'
 
 /** Turns a part into a chart with all its dependencies. Throws ERR_APP_BUILD. */
 export async function buildPart(
   part: PartFile,
   version: string,
-  helm: string,
+  tools: BuildTools,
   build: Build,
 ): Promise<AppPart> {
   const { name, chart, manifests, kustomization = '' } = part
@@ -27,11 +25,14 @@ export async function buildPart(
       ? chartOf(
           name,
           version,
-          await (manifests === undefined
-            ? kustomized(kustomization, build)
-            : manifestsIn(resolve(build.directory, manifests))),
+          await objectsIn(
+            await (manifests === undefined
+              ? kustomized(kustomization, build)
+              : manifestsIn(resolve(build.directory, manifests))),
+            tools,
+          ),
         )
-      : await packaged({ ...part, chart }, helm, build)
+      : await packaged({ ...part, chart }, tools, build)
   if (archive.length > appLimits.chartBytes)
     build.say(
       `warning: the chart of ${name} has ${megabytes(archive.length)}, and may not fit into the Secret of 1 MiB in which Helm records it`,
@@ -42,44 +43,29 @@ export async function buildPart(
     values: valuesIn(part.values, build),
     apiVersions: part.api_versions,
     isTested: part.test,
+    ...optionsOf(part),
   }
+}
+
+/** Only those that are set, so that a node with 0.4.0 reads a release without any. */
+function optionsOf(part: PartFile): PartOptions {
+  const all: Required<PartOptions> = {
+    skipsWait: !part.wait,
+    skipsHooks: part.no_hooks,
+    skipsCrds: part.skip_crds,
+    skipsSchema: part.skip_schema_validation,
+    skipsValidation: !part.validate,
+    isClientSide: !part.server_side,
+    recreates: part.force,
+  }
+  return Object.fromEntries(Object.entries(all).filter(([, isSet]) => isSet))
 }
 
 export function valuesIn(paths: readonly string[], { directory }: Build): readonly string[] {
   return paths.map((path) => readSavedText(resolve(directory, path)))
 }
 
-async function packaged(
-  { chart, repo, version }: PartFile & { readonly chart: string },
-  helm: string,
-  build: Build,
-): Promise<Buffer> {
-  using out = scratchDirectory(join(build.scratch, 'chart-'))
-  const path = resolve(build.directory, chart)
-  const local = repo === undefined ? await unlessMissing(stat(path)) : undefined
-  const run = (...words: readonly string[]): Promise<string> => output([helm, ...words], build)
-  if (local?.isFile()) return readFile(path)
-  if (local !== undefined)
-    await run('package', path, '--destination', out.path).catch(async (error: unknown) => {
-      if (!messageOf(error).includes('missing in charts/')) throw error
-      await run('dependency', 'build', path)
-      await run('package', path, '--destination', out.path)
-    })
-  else if (repo === undefined && /^[./]|^[^/]*$/.test(chart))
-    throw cannotBuild(`the chart ${path} does not exist`)
-  else
-    await run(
-      'pull',
-      chart,
-      '--destination',
-      out.path,
-      ...(repo ? ['--repo', repo] : []),
-      ...(version ? ['--version', version] : []),
-    )
-  return await readFile(join(out.path, (await readdir(out.path))[0]!))
-}
-
-async function manifestsIn(path: string): Promise<readonly Rendered[]> {
+async function manifestsIn(path: string): Promise<readonly Source[]> {
   const found = await unlessMissing(stat(path))
   if (found === undefined) throw cannotBuild(`${path} does not exist`)
   const names = found.isFile()
@@ -89,38 +75,37 @@ async function manifestsIn(path: string): Promise<readonly Rendered[]> {
       )
   if (names.some((name) => /^kustomization\.ya?ml$/.test(name)))
     throw cannotBuild(`${path} is a kustomization: name it with \`kustomization\``)
-  const objects = names
-    .toSorted()
-    .flatMap((name) => objectsIn(join(path, name), readSavedText(join(path, name))))
-  if (objects.length === 0) throw cannotBuild(`${path} has no manifests`)
-  return objects
+  if (names.length === 0) throw cannotBuild(`${path} has no manifests`)
+  return names.toSorted().map((name) => ({ name: join(path, name), text: readSavedText(join(path, name)) }))
 }
 
-async function kustomized(directory: string, build: Build): Promise<readonly Rendered[]> {
+async function kustomized(directory: string, build: Build): Promise<readonly Source[]> {
   const [kustomize, kubectl] = [findProgram('kustomize', build), findProgram('kubectl', build)]
   const command = kustomize ? [kustomize, 'build'] : kubectl && [kubectl, 'kustomize']
   if (!command) throw cannotBuild('a kustomization needs kustomize or kubectl in the PATH')
-  return objectsIn(directory, await output([...command, resolve(build.directory, directory)], build))
+  return [{ name: directory, text: await output([...command, resolve(build.directory, directory)], build) }]
 }
 
-function objectsIn(source: string, text: string): readonly Rendered[] {
-  try {
-    const objects = parseObjects(text)
-    if (objects.some(({ apiVersion, kind, name }) => !apiVersion || !kind || !name))
-      throw new Error('an object lacks apiVersion, kind or metadata.name')
-    return objects
-  } catch (error) {
-    throw cannotBuild(`${source}: ${messageOf(error)}`)
-  }
+interface Source {
+  readonly name: string
+  readonly text: string
 }
 
-async function output(argv: readonly string[], { signal }: Build): Promise<string> {
-  const { exitCode, stdout, stderr } = await runProgram(argv, {
-    signal,
-    timeoutMs: 600_000,
-    outputBytesMax: 64 * 2 ** 20,
+async function objectsIn(sources: readonly Source[], { renderer }: BuildTools): Promise<readonly Rendered[]> {
+  const documents = sources.flatMap(({ name, text }) => {
+    // JSON has escapes that Helm's YAML lacks.
+    const json = parseJson(text)
+    return (json === undefined ? documentsIn(text) : [jsonOf(json)]).map((each) => ({ name, text: each }))
   })
-  if (exitCode !== 0)
-    throw cannotBuild(`\`${basename(argv[0]!)} ${argv.slice(1, 3).join(' ')}\` failed: ${helmError(stderr)}`)
-  return stdout
+  const read = await renderer.readEach(
+    documents.map(({ text }) => text),
+    (at) => documents[at]!.name,
+  )
+  const lacking = read.findIndex((objects) =>
+    objects.some(({ apiVersion, kind, name }) => !apiVersion || !kind || !name),
+  )
+  if (lacking !== -1)
+    throw cannotBuild(`${documents[lacking]!.name}: an object lacks apiVersion, kind or metadata.name`)
+  if (read.flat().length === 0) throw cannotBuild(`${sources[0]!.name} has no manifests`)
+  return read.flat()
 }

@@ -4,9 +4,9 @@ import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { HelmProgram } from '../../apps/helm.ts'
 import { qualified, repositoryOf, tagOf } from '../../apps/image-names.ts'
-import { containersOf, isTest, likelyImages, type Rendered } from '../../apps/objects.ts'
+import { isTest, type Rendered } from '../../apps/objects.ts'
 import { packOf, streamPack, writeStream } from '../../apps/pack.ts'
-import { postRender } from '../../apps/post-render.ts'
+import { containersOf, likelyImages } from '../../apps/pod-needs.ts'
 import { pushRelease } from '../../apps/registry.ts'
 import {
   type AppBlob,
@@ -44,7 +44,7 @@ export interface BuildOptions extends Omit<Build, 'scratch' | 'store'> {
 }
 
 /** A release before it has images. */
-interface Draft {
+export interface Draft {
   readonly index: AppIndex
   readonly images: readonly ImageFile[]
 }
@@ -93,7 +93,7 @@ async function withBuild<T>(options: BuildOptions, work: (build: Build) => Promi
   }
 }
 
-async function draftOf(
+export async function draftOf(
   { file, version, kubeVersion, helm: given }: BuildOptions,
   build: Build,
 ): Promise<Draft> {
@@ -119,31 +119,36 @@ async function draftOf(
   const programs = file.parts.length === 0 ? undefined : await helmPrograms(given, build)
   for (const described of file.parts) {
     const program = programs!.own
-    const part = await buildPart(described, version, program, build)
-    const example = { ...part, values: [...part.values, ...valuesIn(described.example_values, build)] }
     const renderer = new HelmProgram({
       run: runProgram,
       program,
-      muster: [],
       kubeconfig: '',
       release: index,
       pathOf: (blob) => store.pathOf(blob),
       signal,
     })
+    const part = await buildPart(described, version, { program, renderer }, build)
+    const example = { ...part, values: [...part.values, ...valuesIn(described.example_values, build)] }
     const own: Rendered[] = []
-    // A chart may have a migration only in an upgrade.
-    for (const isUpgrade of described.chart === undefined ? [false] : [false, true])
-      own.push(...(await renderer.render(example, '', kubeVersion, isUpgrade)).objects)
+    own.push(...(await renderer.template(example, '', kubeVersion)).objects)
+    // A chart may have a migration only in an upgrade. Some refuse one unless they can look up their passwords.
+    if (described.chart !== undefined)
+      own.push(
+        ...(await renderer.template(example, '', kubeVersion, true).then(
+          (each) => each.objects,
+          () => [],
+        )),
+      )
+    const values = (await renderer.readEach(part.values, (at) => described.values[at]!)).flat()
     objects.push(...own.filter((each) => part.isTested || !isTest(each)))
     parts.push(part)
-    for (const warning of new Set(own.flatMap((each) => warningAbout(each, described, part) ?? [])))
+    for (const warning of new Set(own.flatMap((each) => warningAbout(each, described, values) ?? [])))
       build.say(`warning: ${warning}`)
   }
   const images = imagesOf(file, objects, build).map((image) => ({
     uncompressed: isOwnImage(image.name, index),
     ...image,
   }))
-  postRender(objects, { namespace, images: images.map((each) => ({ ...each, digest: '' })), isTested: true })
   for (const [architecture, path] of programs?.linux ?? [])
     helm[architecture] = await store.addBlob(createReadStream(path, { highWaterMark: 4 * 2 ** 20 }))
   return { index, images }
@@ -159,7 +164,7 @@ function isOwnImage(image: string, { name, version }: AppIndex): boolean {
 
 /** An entry without a tag describes every tag of its repository that a pod uses. */
 function imagesOf(file: AppFile, objects: readonly Rendered[], { say }: Build): readonly ImageFile[] {
-  const found = objects.flatMap(containersOf).map(({ image }) => qualified(image))
+  const found = objects.flatMap(containersOf).map(({ image }) => image)
   const images = new Map<string, ImageFile>(found.map((name) => [name, { name }]))
   for (const entry of file.images.map((each) => (typeof each === 'string' ? { name: each } : each))) {
     const full = qualified(entry.name)

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { AppDiff, AppItem, AppList, AppRequestBody } from '../../api/app-resources.ts'
 import { callRoute, streamRoute } from '../../api/call.ts'
-import { isChanging, isFinal } from '../../apps/record.ts'
+import { isChanging, isFinal, unsavedOpening } from '../../apps/record.ts'
 import { megabytes, refused } from '../../apps/release.ts'
 import type { AppAction } from '../../apps/request.ts'
 import { hasCode, MusterError, usage } from '../../errors/index.ts'
@@ -144,7 +144,24 @@ async function signerOf(session: Session, { backup: backsUp = true }: AppChangeO
   }
 }
 
-async function upload(session: Session, { release: { id, name, version }, read }: Delivery): Promise<void> {
+/** A node takes one upload at a time. */
+async function upload(session: Session, delivery: Delivery): Promise<void> {
+  for (let tries = 0; ; tries++) {
+    try {
+      return await uploadOnce(session, delivery)
+    } catch (error) {
+      if (!hasCode(error, 'ERR_ORDER_REFUSED')) throw error
+    }
+    if (tries === 0)
+      session.emit({ type: 'app-progress', message: 'waiting for another upload to this node' })
+    await session.sleep(4 * pollMs)
+  }
+}
+
+async function uploadOnce(
+  session: Session,
+  { release: { id, name, version }, read }: Delivery,
+): Promise<void> {
   let [sent, reportedAt] = [0, performance.now()]
   await sendChunks(session, (signal) => streamRoute(session.socket, 'POST /v1/apps/upload', { id }, signal), {
     async read(chunk) {
@@ -226,6 +243,7 @@ async function follow(
 ): Promise<AppItem | undefined> {
   const startedAt = performance.now()
   let [answeredAt, last] = [startedAt, '']
+  const warned = new Set<string>()
   for (; ; await session.sleep(pollMs)) {
     const list = await listApps(session).catch(() => undefined)
     session.signal.throwIfAborted()
@@ -239,6 +257,11 @@ async function follow(
         : 'waiting for a server to respond'
     if (message !== last) session.emit({ type: 'app-progress', message })
     last = message
+    for (const note of item && !isFinal(item.step) ? item.notes : [])
+      if (note.startsWith(unsavedOpening) && !warned.has(note)) {
+        warned.add(note)
+        session.warn('volume-not-saved', note)
+      }
     if (now - startedAt >= timeoutMs || now - answeredAt >= outageMs)
       throw new MusterError('ERR_TIMEOUT', {
         seconds: Math.round((now - startedAt) / 1_000),

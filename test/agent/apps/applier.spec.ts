@@ -13,7 +13,7 @@ import { Lease } from '../../../src/agent/features/apps/lease.ts'
 import type { Situation } from '../../../src/agent/features/apps/situation.ts'
 import { Wakeup } from '../../../src/agent/runtime/controller.ts'
 import type { OperationItem } from '../../../src/api/site-resources.ts'
-import { admit } from '../../../src/apps/admit.ts'
+import { admit, compareAppVersions } from '../../../src/apps/admit.ts'
 import { parseObjects } from '../../../src/apps/objects.ts'
 import { type AppRecord, heldBy, isFinal } from '../../../src/apps/record.ts'
 import type { AppRelease } from '../../../src/apps/release.ts'
@@ -36,6 +36,7 @@ class Site {
     networkId: 'n',
     history: '0',
     isSupported: true,
+    level: 5,
     operators: ['key'],
     nodes: [node],
     coordinator: 'a',
@@ -126,7 +127,7 @@ class Site {
         return {
           ...ports.helm(...terms),
           manifest: async () => parseObjects(installed),
-          ...(this.#now < this.webhookStartsAt && { upgrade: fail, rollback: fail }),
+          ...(this.#now < this.webhookStartsAt && { apply: fail, rollback: fail }),
         }
       },
       library: { index, get: index, verify: async () => undefined, pathOf: () => '' },
@@ -290,6 +291,64 @@ it('rolls back a change that a restored backup has caught halfway', async () => 
     await site.serve('b')
     expect([site.record.step, partsOf(site.cluster)], `cut at ${cutAt}`).toEqual(['failed', old])
   }
+})
+
+it('takes over a Helm release only with `adopt`, and gives it back wherever the power fails', async () => {
+  const begin = (adopts: boolean): Site => {
+    const site = new Site()
+    site.cluster.helm['web'] = [{ version: 'helm', status: 'deployed' }]
+    return site.request('1-broken', { adopts })
+  }
+  const refusing = begin(false)
+  await refusing.serve()
+  expect(refusing.record.message).toMatch(/shop\/web.*`adopt: true`.*Nothing was changed/)
+  for (let [cutAt, wasCut] = [1, true]; wasCut; cutAt++) {
+    const site = begin(true)
+    wasCut = await site.serve('a', cutAt)
+    await site.serve('b')
+    expect([partsOf(site.cluster), site.record.installed], `cut at ${cutAt}`).toEqual([
+      'db 1-broken deployed, web helm deployed',
+      ['db'],
+    ])
+  }
+})
+
+it('deletes a Secret that the site folder has dropped, unless a pod needs it', async () => {
+  const secrets = await sealSecrets({ db: {} }, secretsKey)
+  const site = new Site()
+  await site.request('1', {}, { secrets }).serve()
+  const needy = withContainer('image: "example.com/web:2", envFrom: [{ secretRef: { name: db } }]')
+  await site.request('2', {}, needy).serve()
+  expect([site.record.message, site.cluster.secrets]).toEqual([
+    expect.stringContaining('needs the Secret db'),
+    { db: {} },
+  ])
+  await site.request('2').serve()
+  expect([site.record.step, site.cluster.secrets]).toEqual(['running', {}])
+})
+
+it('names the volumes that it has not backed up', async () => {
+  const site = await running()
+  site.backUp = async () => []
+  await site.request('2').serve()
+  expect(site.record.notes).toEqual([expect.stringMatching(/^No backup was made of shop\/data/)])
+})
+
+it('accepts the options of a part only when every node can read them', () => {
+  const site = new Site()
+  site.situation = { ...site.situation, level: 4 }
+  const parts = indexOf('1').parts.map((part) => ({ ...part, recreates: true }))
+  expect(() => site.request('1', { parts })).toThrow(/0\.5\.0 on every node/)
+})
+
+it.each([
+  ['1.0.0-alpha.1', '1.0.0-alpha.beta'],
+  ['1.0.0-rc.1', '1.0.0'],
+  ['1.0.0-rc.1+9', '1.0.0-rc.1.1'],
+  ['1.0.0+1', 'v1.0.0+2'],
+  ['2026.9', '2026.10'],
+])('takes %s for older than %s', (older, newer) => {
+  expect([compareAppVersions(older, newer), compareAppVersions(newer, older)]).toEqual([-1, 1])
 })
 
 it('does not uninstall a new part that may have adopted objects', async () => {

@@ -46,6 +46,7 @@ async function newSite() {
     networkId,
     history: '0',
     isSupported: true,
+    level: 5,
     operators: [key.publicKey],
     nodes: [],
     coordinator: 'a',

@@ -1,13 +1,17 @@
+import { type Fields, type ObjectName, objectOf, type Rendered } from '../../../apps/objects.ts'
 import { refused } from '../../../apps/release.ts'
 import { fieldsOf, textOf } from '../../../core/model/json.ts'
 import { MusterError } from '../../../errors/index.ts'
-import type { KubeApi, KubeRequest } from '../kube-api.ts'
+import type { KubeAnswer, KubeApi, KubeRequest } from '../kube-api.ts'
 import { listAll } from '../kube-objects.ts'
 
-export interface ObjectName {
-  readonly apiVersion: string
-  readonly kind: string
+/** A write may wait for webhooks, and a large CRD takes seconds. */
+export const writeMs = 60_000
+
+interface Resource {
   readonly name: string
+  readonly kind: string
+  readonly namespaced: boolean
 }
 
 /** The Kubernetes API of a server, with errors instead of status codes. */
@@ -18,13 +22,19 @@ export class AdminApi {
     this.#api = api
   }
 
-  /** Undefined if there is no such object. Throws ERR_APP_REFUSED for an invalid one, and otherwise ERR_NOT_READY. */
-  async find<Body>(request: KubeRequest): Promise<Body | undefined> {
+  /** Throws only if the API does not respond. */
+  async ask(request: KubeRequest): Promise<KubeAnswer> {
     const answer = await this.#api.ask('server', request)
     if (answer === undefined) throw silent()
+    return answer
+  }
+
+  /** Undefined if there is no such object. Throws ERR_APP_REFUSED for an invalid one, and otherwise ERR_NOT_READY. */
+  async find<Body>(request: KubeRequest): Promise<Body | undefined> {
+    const answer = await this.ask(request)
     if (answer.status === 404) return undefined
     if (answer.status < 300) return answer.body as Body
-    const detail = `Kubernetes responded: ${textOf(fieldsOf(answer.body)['message']) ?? answer.status}`
+    const detail = `Kubernetes responded: ${messageIn(answer)}`
     throw [400, 403, 413, 422].includes(answer.status)
       ? refused(detail)
       : new MusterError('ERR_NOT_READY', { detail: `${detail}.` })
@@ -37,8 +47,16 @@ export class AdminApi {
     return body
   }
 
-  async list<Item>(path: string, selectors?: Parameters<typeof listAll>[2]): Promise<readonly Item[]> {
-    const items = await listAll((page) => this.#api.ask('server', { path: page }), path, selectors)
+  async list<Item>(
+    path: string,
+    selectors?: Parameters<typeof listAll>[2],
+    isMetadataOnly = false,
+  ): Promise<readonly Item[]> {
+    const items = await listAll(
+      (page) => this.#api.ask('server', { path: page, isMetadataOnly }),
+      path,
+      selectors,
+    )
     if (items === undefined) throw silent()
     return items as readonly Item[]
   }
@@ -49,28 +67,48 @@ export class AdminApi {
       path: `${path}?fieldManager=muster&force=true`,
       method: 'PATCH',
       patch: 'apply-patch+yaml',
+      timeoutMs: writeMs,
       body,
     })
   }
 
-  /** Undefined if the cluster does not know its kind. */
-  async pathOf({ apiVersion, kind, name }: ObjectName, namespace: string): Promise<string | undefined> {
+  /** Undefined if the cluster does not know its kind. @param own the namespace of an object that names none */
+  async pathOf({ apiVersion, kind, name, namespace }: ObjectName, own: string): Promise<string | undefined> {
     const group = `/${apiVersion === 'v1' ? 'api' : 'apis'}/${apiVersion}`
-    const known = await this.find<{
-      resources: readonly { name: string; kind: string; namespaced: boolean }[]
-    }>({ path: group })
+    const known = await this.find<{ resources: readonly Resource[] }>({ path: group })
     const resource = known?.resources.find((each) => each.kind === kind && !each.name.includes('/'))
-    return (
-      resource &&
-      `${group}${resource.namespaced ? `/namespaces/${namespace}` : ''}/${resource.name}/${encodeURIComponent(name)}`
-    )
+    const place = resource?.namespaced ? `/namespaces/${encodeURIComponent(namespace || own)}` : ''
+    return resource && `${group}${place}/${resource.name}/${encodeURIComponent(name)}`
   }
 
-  /** Does nothing if the object does not exist. */
-  async patch(object: ObjectName, namespace: string, body: object): Promise<void> {
-    const path = await this.pathOf(object, namespace)
-    if (path !== undefined) await this.find({ path, method: 'PATCH', body })
+  /** Undefined if it does not exist. */
+  async get(object: ObjectName, own: string): Promise<Rendered | undefined> {
+    const path = object.name === '' ? undefined : await this.pathOf(object, own)
+    const fields = path === undefined ? undefined : await this.find<Fields>({ path })
+    return fields && objectOf(fields)
   }
+
+  /** A merge patch. Does nothing if the object does not exist. */
+  async patch(object: ObjectName, own: string, body: object): Promise<void> {
+    const path = await this.pathOf(object, own)
+    if (path !== undefined) await this.find({ path, method: 'PATCH', body, timeoutMs: writeMs })
+  }
+
+  /** Deletes it with what it owns, if it exists. */
+  async delete(object: ObjectName, own: string): Promise<void> {
+    const path = await this.pathOf(object, own)
+    if (path !== undefined)
+      await this.find({
+        path,
+        method: 'DELETE',
+        body: { propagationPolicy: 'Background' },
+        timeoutMs: writeMs,
+      })
+  }
+}
+
+export function messageIn({ status, body }: KubeAnswer): string {
+  return textOf(fieldsOf(body)['message']) ?? String(status)
 }
 
 function silent(): MusterError {

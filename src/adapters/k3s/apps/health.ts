@@ -21,6 +21,7 @@ type Counts =
   | 'observedGeneration'
   | 'readyReplicas'
   | 'updatedReplicas'
+  | 'updatedNumberScheduled'
   | 'numberReady'
   | 'desiredNumberScheduled'
 
@@ -38,14 +39,44 @@ export interface Workload {
   readonly status: Partial<Record<Counts, number>> & { readonly updateRevision?: string }
 }
 
-export function isAvailable({ kind, metadata, spec, status }: Workload): boolean {
+export function isAvailable({ metadata, spec, status }: Workload): boolean {
   const wanted = spec.replicas ?? status.desiredNumberScheduled ?? 0
-  const isUpdated = kind !== 'Deployment' || (status.updatedReplicas ?? 0) >= wanted
+  const { type, rollingUpdate } = spec.updateStrategy ?? {}
+  const updated = status.updatedReplicas ?? status.updatedNumberScheduled ?? 0
+  const isUpdated = type === 'OnDelete' || updated >= wanted - (rollingUpdate?.partition ?? 0)
   return (
     status.observedGeneration === metadata.generation &&
     isUpdated &&
     (status.readyReplicas ?? status.numberReady ?? 0) >= wanted
   )
+}
+
+/** Whether a StatefulSet or a DaemonSet lacks only its pods on absent nodes. A Deployment replaces those by itself. */
+export function isAvailableWithout(absent: readonly string[], set: Workload, all: readonly Pod[]): boolean {
+  const present = restOf(absent, set, all)
+  return (
+    present !== undefined &&
+    (present.length > 0 || set.kind === 'DaemonSet') &&
+    !present.some((pod) => isOutdated(pod, set))
+  )
+}
+
+/** A pod on an absent node uses up a DaemonSet's allowance of unavailable pods. So its others are replaced one by one. */
+export function nextToReplace(absent: readonly string[], set: Workload, all: readonly Pod[]): readonly Pod[] {
+  const present = set.kind === 'DaemonSet' ? (restOf(absent, set, all) ?? []) : []
+  return present.filter((pod) => isOutdated(pod, set)).slice(0, 1)
+}
+
+/** The pods on the other nodes, if some are on absent ones, and these others are complete and ready. */
+function restOf(absent: readonly string[], set: Workload, all: readonly Pod[]): readonly Pod[] | undefined {
+  const { kind, metadata, spec, status } = set
+  const own = all.filter((pod) => owns(set, pod))
+  const present = own.filter((pod) => !absent.includes(pod.spec?.nodeName ?? ''))
+  const isComplete =
+    kind !== 'Deployment' &&
+    status.observedGeneration === metadata.generation &&
+    own.length >= (spec.replicas ?? status.desiredNumberScheduled ?? 0)
+  return isComplete && present.length < own.length && present.every(isReady) ? present : undefined
 }
 
 export function owns({ kind, metadata }: Workload, { metadata: pod }: Pod): boolean {
@@ -59,14 +90,14 @@ export function owns({ kind, metadata }: Workload, { metadata: pod }: Pod): bool
   )
 }
 
-/** Whether this StatefulSet means to replace the pod. */
+/** Whether this StatefulSet or DaemonSet means to replace the pod. */
 export function isOutdated(pod: Pod, set: Workload): boolean {
   const { type, rollingUpdate } = set.spec.updateStrategy ?? {}
   const { name, labels } = pod.metadata
   return (
     owns(set, pod) &&
     type !== 'OnDelete' &&
-    Number(name.split('-').at(-1)) >= (rollingUpdate?.partition ?? 0) &&
+    (set.kind === 'DaemonSet' || Number(name.split('-').at(-1)) >= (rollingUpdate?.partition ?? 0)) &&
     labels?.['controller-revision-hash'] !== set.status.updateRevision
   )
 }

@@ -1,5 +1,5 @@
 import type { KubeApi } from '../kube-api.ts'
-import { listAll } from '../kube-objects.ts'
+import { type KubeObject, listAll } from '../kube-objects.ts'
 
 type PodSpec = Partial<Record<'containers' | 'initContainers', readonly { readonly image: string }[]>>
 
@@ -11,8 +11,12 @@ export async function imagesOfPods(
   const pods = await listAll((path) => api.askAsNode({ path }), '/api/v1/pods', {
     fieldSelector: `spec.nodeName=${node}`,
   })
+  return pods && imagesOf(pods)
+}
+
+export function imagesOf(pods: readonly KubeObject[]): readonly string[] {
   return pods
-    ?.filter(
+    .filter(
       ({ metadata, status }) =>
         !metadata.deletionTimestamp && !['Succeeded', 'Failed'].includes(status?.phase ?? ''),
     )

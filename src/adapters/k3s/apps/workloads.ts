@@ -1,42 +1,31 @@
-import { gunzipSync, gzipSync } from 'node:zlib'
-import { type Rendered, titleOf, yamlOf } from '../../../apps/objects.ts'
+import { keepAnnotation } from '../../../apps/edits.ts'
+import type { Rendered } from '../../../apps/objects.ts'
 import type { Health, Workloads } from '../../../apps/ports.ts'
-import { keepAnnotation } from '../../../apps/post-render.ts'
-import { refused } from '../../../apps/release.ts'
 import type { AppSecrets } from '../../../apps/secrets.ts'
-import { hasFinished, type KubeObject } from '../kube-objects.ts'
+import { hasFinished, isReady, type KubeObject } from '../kube-objects.ts'
 import { hasEndedByShutdown } from '../shutdown-pods.ts'
-import type { AdminApi, ObjectName } from './admin-api.ts'
+import type { AdminApi } from './admin-api.ts'
+import { type Claim, claimsIn } from './claims.ts'
 import {
   faultOf,
   hasRestartedSince,
   isAvailable,
+  isAvailableWithout,
   isFailing,
   isOutdated,
+  nextToReplace,
   owns,
   type Pod,
   restartsOf,
   type Workload,
 } from './health.ts'
 import { unreachableServices } from './load-balancers.ts'
+import { imagesOf } from './pod-images.ts'
 
 const imagesTaint = { key: 'muster/awaiting-images', effect: 'NoSchedule' }
 
 /** The replicas of one workload usually fail alike. */
 const faultsMax = 2
-
-interface Claim {
-  readonly metadata: Pick<KubeObject['metadata'], 'name' | 'namespace' | 'annotations'> & {
-    readonly ownerReferences?: readonly ObjectName[]
-  }
-  readonly spec: { readonly volumeName?: string }
-  readonly status: { readonly phase?: string }
-}
-
-/** The Secret in which Helm records a revision: JSON, gzipped, and twice in base64. */
-interface HelmRevision extends KubeObject {
-  readonly data: { readonly release: string }
-}
 
 function within(namespace: string | undefined, resource: string): string {
   return `/api/v1/namespaces/${namespace}/${resource}`
@@ -57,10 +46,6 @@ export class KubeWorkloads implements Workloads {
 
   constructor(api: AdminApi) {
     this.#api = api
-  }
-
-  async kubeVersion(): Promise<string> {
-    return (await this.#api.send<{ gitVersion: string }>({ path: '/version' })).gitVersion
   }
 
   async hasSecret(namespace: string, name: string): Promise<boolean> {
@@ -89,42 +74,36 @@ export class KubeWorkloads implements Workloads {
     }
   }
 
-  async apply(objects: readonly Rendered[]): Promise<void> {
-    for (const object of objects) {
-      const path = await this.#api.pathOf(object, '')
-      if (path === undefined)
-        throw refused(`Kubernetes does not serve ${object.apiVersion}, which ${titleOf(object)} needs`)
-      await this.#api.apply(path, Buffer.from(yamlOf([object])))
+  async deleteSecrets(namespace: string, names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      const secret = await this.#api.get({ apiVersion: 'v1', kind: 'Secret', name, namespace }, '')
+      if (secret && !('meta.helm.sh/release-name' in secret.annotations)) await this.#api.delete(secret, '')
     }
   }
 
   async disown(namespace: string, objects: readonly Rendered[]): Promise<void> {
     for (const object of objects.filter(({ name }) => name !== ''))
-      await this.#api.patch(object, object.namespace || namespace, {
+      await this.#api.patch(object, namespace, {
         metadata: { labels: { 'objectset.rio.cattle.io/hash': null } },
       })
   }
 
-  async protectClaims(namespaces: readonly string[]): ReturnType<Workloads['protectClaims']> {
-    const lists = namespaces.map((each) => this.#api.list<Claim>(within(each, 'persistentvolumeclaims')))
-    const claims = (await Promise.all(lists)).flat()
-    const keep = { metadata: { annotations: { [keepAnnotation]: 'keep' } } }
-    let hasOwners = false
-    for (const { metadata, spec } of claims) {
-      const { name, namespace = '', annotations = {}, ownerReferences = [] } = metadata
-      // Of a Helm release that was installed without muster.
-      if ('meta.helm.sh/release-name' in annotations && !(keepAnnotation in annotations))
-        await this.#api.patch({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', name }, namespace, keep)
-      for (const owner of ownerReferences.filter(({ kind }) => kind !== 'Pod')) {
-        hasOwners = true
-        await this.#api.patch(owner, namespace, keep)
-        if (spec.volumeName)
-          await this.#api.patch({ apiVersion: 'v1', kind: 'PersistentVolume', name: spec.volumeName }, '', {
-            spec: { persistentVolumeReclaimPolicy: 'Retain' },
-          })
-      }
+  async claims(namespaces: readonly string[]): ReturnType<Workloads['claims']> {
+    const { claims, owners } = await claimsIn(this.#api, namespaces)
+    return {
+      claims: claims.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`),
+      hasOwners: owners.length > 0,
     }
-    return { claims: claims.map(({ metadata }) => metadata.name), hasOwners }
+  }
+
+  async imagesIn(namespace: string): Promise<readonly string[]> {
+    return imagesOf(await this.#api.list<KubeObject>(within(namespace, 'pods')))
+  }
+
+  /** The names of the nodes that are off, or cut off. */
+  async absentNodes(): Promise<readonly string[]> {
+    const nodes = await this.#api.list<KubeObject>('/api/v1/nodes')
+    return nodes.filter((node) => !isReady(node)).map(({ metadata }) => metadata.name)
   }
 
   async health(
@@ -132,14 +111,16 @@ export class KubeWorkloads implements Workloads {
     parts: readonly string[],
     dropped: readonly string[] = [],
   ): Promise<Health> {
-    const { workloads, own } = await this.#survey(namespace, parts)
+    const { workloads, own, all } = await this.#survey(namespace, parts)
+    const waiting = workloads.filter((each) => !isAvailable(each))
+    const absent = waiting.length === 0 ? [] : await this.absentNodes()
     const services = (await unreachableServices(this.#api, installedBy(namespace, parts))).filter(
       ({ holder }) => !(holder && installedBy(namespace, dropped)(holder)),
     )
     return {
       unready: [
-        ...workloads
-          .filter((each) => !isAvailable(each))
+        ...waiting
+          .filter((each) => !isAvailableWithout(absent, each, all))
           .map(({ kind, metadata }) => `${kind} ${metadata.name}`),
         ...services.map(({ name }) => `Service ${name}`),
       ],
@@ -171,41 +152,21 @@ export class KubeWorkloads implements Workloads {
   }
 
   async unstick(namespace: string, parts: readonly string[]): Promise<void> {
-    const { workloads, own } = await this.#survey(namespace, parts)
-    const sets = workloads.filter(
-      ({ kind, metadata, status }) =>
-        kind === 'StatefulSet' && status.observedGeneration === metadata.generation,
+    const { workloads, own, all } = await this.#survey(namespace, parts)
+    const current = workloads.filter(
+      ({ metadata, status }) => status.observedGeneration === metadata.generation,
     )
-    for (const pod of own.filter(isFailing)) {
-      const { name, namespace, uid } = pod.metadata
-      if (sets.some((set) => isOutdated(pod, set)))
-        await this.#api.find({
-          path: within(namespace, `pods/${name}`),
-          method: 'DELETE',
-          body: { preconditions: { uid } },
-        })
-    }
-  }
-
-  /** Helm's own ways out, a rollback or an uninstall, would end pods that are serving. */
-  async unblockHelm(namespace: string, part: string): Promise<void> {
-    const pending = await this.#api.list<HelmRevision>(within(namespace, 'secrets'), {
-      labelSelector: `owner=helm,name=${part},status in (pending-install,pending-upgrade,pending-rollback,uninstalling)`,
-    })
-    for (const { metadata, data } of pending) {
-      const stored = JSON.parse(gunzipSync(Buffer.from(atob(data.release), 'base64')).toString()) as {
-        info: object
-      }
-      const failed = { ...stored, info: { ...stored.info, status: 'failed', description: 'Interrupted' } }
-      await this.#api.send({
-        path: within(namespace, `secrets/${metadata.name}`),
-        method: 'PATCH',
-        body: {
-          metadata: { resourceVersion: metadata.resourceVersion, labels: { status: 'failed' } },
-          data: { release: btoa(gzipSync(JSON.stringify(failed)).toString('base64')) },
-        },
+    const sets = current.filter(({ kind }) => kind === 'StatefulSet')
+    const stuck = own.filter((pod) => isFailing(pod) && sets.some((set) => isOutdated(pod, set)))
+    const waiting = current.filter((each) => !isAvailable(each))
+    const absent = waiting.length === 0 ? [] : await this.absentNodes()
+    for (const set of waiting) stuck.push(...nextToReplace(absent, set, all))
+    for (const { metadata } of stuck)
+      await this.#api.find({
+        path: within(metadata.namespace, `pods/${metadata.name}`),
+        method: 'DELETE',
+        body: { preconditions: { uid: metadata.uid } },
       })
-    }
   }
 
   async setTaint(node: string, isTainted: boolean): Promise<void> {
@@ -244,21 +205,40 @@ export class KubeWorkloads implements Workloads {
     return `pod ${name}${pod.spec?.nodeName ? ` on ${pod.spec.nodeName}` : ''}: ${fault.trim().replace(/\.$/, '')}`
   }
 
-  /** The workloads of these Helm releases in any namespace, the pods there, and those of them that are theirs. */
+  /** The workloads of these Helm releases in any namespace, all pods there, those that stay, and those of them that are theirs. */
   async #survey(
     namespace: string,
     parts: readonly string[],
-  ): Promise<{ workloads: readonly Workload[]; pods: readonly Pod[]; own: readonly Pod[] }> {
+  ): Promise<{ workloads: readonly Workload[] } & Record<'all' | 'pods' | 'own', readonly Pod[]>> {
     const ofKind = async (kind: string): Promise<readonly Workload[]> => {
       const all = await this.#api.list<Workload>(`/apis/apps/v1/${kind.toLowerCase()}s`, {
         labelSelector: 'app.kubernetes.io/managed-by=Helm',
       })
-      return all.filter(installedBy(namespace, parts)).map((each) => ({ ...each, kind }))
+      const own = all.filter(installedBy(namespace, parts)).map((each) => ({ ...each, kind }))
+      return kind === 'DaemonSet' ? Promise.all(own.map((each) => this.#withRevision(each))) : own
     }
     const workloads = (await Promise.all(['Deployment', 'StatefulSet', 'DaemonSet'].map(ofKind))).flat()
     const namespaces = new Set([namespace, ...workloads.map(({ metadata }) => metadata.namespace)])
     const listed = await Promise.all([...namespaces].map((each) => this.#api.list<Pod>(within(each, 'pods'))))
     const pods = listed.flat().filter(({ metadata }) => metadata.deletionTimestamp === undefined)
-    return { workloads, pods, own: pods.filter((pod) => workloads.some((each) => owns(each, pod))) }
+    return {
+      workloads,
+      all: listed.flat(),
+      pods,
+      own: pods.filter((pod) => workloads.some((each) => owns(each, pod))),
+    }
+  }
+
+  /** Unlike a StatefulSet, a DaemonSet does not name the revision that its pods should have. */
+  async #withRevision(set: Workload): Promise<Workload> {
+    if (isAvailable(set)) return set
+    const all = await this.#api.list<Pick<KubeObject, 'metadata'> & { revision: number }>(
+      `/apis/apps/v1/namespaces/${set.metadata.namespace}/controllerrevisions`,
+    )
+    const newest = all.filter((each) => owns(set, each)).toSorted((a, b) => b.revision - a.revision)[0]
+    return {
+      ...set,
+      status: { ...set.status, updateRevision: newest?.metadata.labels?.['controller-revision-hash'] ?? '' },
+    }
   }
 }

@@ -1,7 +1,7 @@
 import type { AppStep } from '../../../api/app-resources.ts'
 import { appLimits } from '../../../apps/limits.ts'
-import type { Helm } from '../../../apps/ports.ts'
-import { type AppRecord, type Deployment, isChanging, type TouchedPart } from '../../../apps/record.ts'
+import type { Helm, Notes } from '../../../apps/ports.ts'
+import { type AppRecord, type Deployment, isChanging, unsavedOpening } from '../../../apps/record.ts'
 import { type AppRelease, refused } from '../../../apps/release.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import { sameData } from '../../../core/model/same-data.ts'
@@ -9,7 +9,15 @@ import { are, listed } from '../../../core/status/phrases.ts'
 import { hasCode } from '../../../errors/index.ts'
 import type { Pass } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
-import { type CheckInit, helmOf, type RenderedPart, renderParts, secretsOf } from './check.ts'
+import {
+  check,
+  type CheckedPart,
+  type CheckInit,
+  droppedSecrets,
+  helmOf,
+  requestOf,
+  secretsOf,
+} from './check.ts'
 import type { Coordinator } from './coordinator.ts'
 import { causeOf, isRefusal } from './faults.ts'
 import type { Progress } from './progress.ts'
@@ -38,7 +46,7 @@ interface Attempt {
   readonly pass: Pass
   /** Aborts when the Lease is lost. */
   readonly signal: AbortSignal
-  readonly parts: readonly RenderedPart[] | undefined
+  readonly parts: readonly CheckedPart[] | undefined
   /** Whether the change has to wait, which the record then says. */
   readonly isBlocked: () => Promise<boolean>
 }
@@ -114,8 +122,14 @@ export class Change {
     const { workloads, backUpEtcd, backUpVolumes } = this.#init
     const { namespaces, wanted, lastApplied } = this.#record
     const { signal } = this.#attempt
-    if (lastApplied === '' && (await workloads.protectClaims(namespaces)).claims.length === 0) return []
+    const { claims } = await workloads.claims(namespaces)
+    if (lastApplied === '' && claims.length === 0) return []
     const saved = (await Promise.all(namespaces.map((each) => backUpVolumes(each, signal)))).flat()
+    const unsaved = claims.filter((name) => !saved.some(({ claim }) => claim === name))
+    if (unsaved.length > 0)
+      await this.#note([
+        `${unsavedOpening} ${listed(unsaved, 10)} before this change: see \`muster volume list\`.`,
+      ])
     await backUpEtcd(signal)
     const change = wanted === null ? 'the removal' : `the change to ${wanted.version}`
     return saved.map(
@@ -136,37 +150,40 @@ export class Change {
   async #upgrade(release: AppRelease, wanted: Deployment): Promise<void> {
     const { workloads } = this.#init
     const { namespace } = release
-    const parts =
-      this.#attempt.parts ??
-      (await renderParts(this.#init, release, { ...this.#record, wanted }, () => this.#helm(release.id)))
+    const { isRollback } = this.#record
+    const parts = this.#attempt.parts ?? (await check(this.#init, this.#record, wanted, this.#attempt.signal))
     const secrets = await secretsOf(this.#record, wanted)
     await this.#moveTags(release)
     if (parts.length > 0 || wanted.secrets !== '') await workloads.writeSecrets(namespace, secrets)
-    for (const { part, objects, prerequisites } of parts) {
+    for (const { part, objects, isTakenOver } of parts) {
       const { name } = part
       const { touched, installed } = this.#record
-      await workloads.apply(prerequisites)
       const helm = await this.#helm(release.id)
-      const { revision, isPending } = await helm.state(name)
+      const { revision } = await helm.state(name)
       const before = touched.find((each) => each.name === name)
       await this.#save({
-        touched: before ? touched : [...touched, { name, revision }],
+        touched: before
+          ? touched
+          : [
+              ...touched,
+              { name, revision, ...(isTakenOver && !installed.includes(name) && { isTakenOver }) },
+            ],
         installed: [...new Set([...installed, name])],
         lastApplied: release.id,
         message: `Waiting for Helm to ${revision === 0 ? 'install' : 'upgrade'} ${name}.`,
       })
-      if (isPending) await workloads.unblockHelm(namespace, name)
       if (release.adopts) await workloads.disown(namespace, objects)
-      await workloads.protectClaims(this.#record.namespaces)
-      const upgrading = helm.upgrade(part, wanted.values[name] ?? '')
+      const upgrading = helm.apply(requestOf(part, wanted, isRollback))
       // After a power cut, pods that are not ready may just be starting.
-      await (before && this.#record.tries === 1 ? this.#unsticking(name, upgrading) : upgrading)
+      await this.#note(
+        await (before && this.#record.tries === 1 ? this.#unsticking(name, upgrading) : upgrading),
+      )
     }
     await this.#enter('verifying', { message: watching(release.settleSeconds) })
   }
 
   /** An earlier request may have left a StatefulSet with a broken pod. */
-  async #unsticking(name: string, work: Promise<void>): Promise<void> {
+  async #unsticking(name: string, work: Promise<Notes>): Promise<Notes> {
     const ended = work.then(
       () => true,
       () => true,
@@ -176,14 +193,14 @@ export class Change {
       !this.#attempt.signal.aborted
     )
       await this.#init.workloads.unstick(this.#record.namespace, [name]).catch(() => undefined)
-    await work
+    return work
   }
 
   async #verify({ id, namespace, parts, settleSeconds, timeoutSeconds }: AppRelease): Promise<void> {
     const { workloads, time } = this.#init
-    const names = parts.map(({ name }) => name)
+    const names = parts.filter(({ skipsWait }) => !skipsWait).map(({ name }) => name)
     const startedAt = time.now()
-    const dropped = this.#record.installed.filter((name) => !names.includes(name))
+    const dropped = this.#record.installed.filter((name) => !parts.some((part) => part.name === name))
     const seen = new Map<string, number>()
     for (let readySince = startedAt; names.length > 0; await this.#pause()) {
       const { unready, restarts, blocker } = await workloads.health(namespace, names, dropped)
@@ -208,24 +225,42 @@ export class Change {
     const { workloads } = this.#init
     const { namespace, namespaces, installed, wanted, running } = this.#record
     const dropped = installed.filter((name) => !kept.includes(name))
+    if (wanted !== null)
+      await workloads.deleteSecrets(namespace, await droppedSecrets(this.#record, running, wanted))
     if (dropped.length === 0) return this.#finish({ installed: kept, leftover: '' })
-    for (const name of dropped.toReversed()) await this.#restore({ name, revision: 0 })
+    for (const name of dropped.toReversed()) await (await this.#anyHelm()).uninstall(name)
     // A dropped part may have had a Secret of the same name.
     if (wanted?.secrets) await workloads.writeSecrets(namespace, await secretsOf(this.#record, wanted))
-    const { claims, hasOwners } = await workloads.protectClaims(namespaces)
-    const volumes = claims.length === 0 ? '' : `the volume claims ${listed(claims, 20)}, `
+    const { claims, hasOwners } = await workloads.claims(namespaces)
+    const volumes =
+      claims.length === 0
+        ? ''
+        : `the volume claims ${listed(
+            claims.map((each) => each.replace(`${namespace}/`, '')),
+            20,
+          )}, `
     await this.#finish({
       installed: kept,
       leftover: hasOwners && running ? running.release : '',
-      notes: [`Kept ${volumes}the namespace ${namespace}, the site's Secrets, and any CRDs.`],
+      notes: [
+        ...this.#record.notes,
+        `Kept ${volumes}the namespace ${namespace}, the site's Secrets, and any CRDs.`,
+      ],
     })
   }
 
   #finish(change: Partial<AppRecord>): Promise<void> {
-    const { wanted, running, previous, isRollback } = this.#record
+    const { wanted, running, previous, isRollback, touched, namespace, notes } = this.#record
+    const ways = touched
+      .filter(({ isTakenOver, revision }) => isTakenOver && revision > 0)
+      .map(
+        ({ name, revision }) =>
+          `For what ran before muster: helm rollback ${name} ${revision} -n ${namespace}`,
+      )
     const replaced = isRollback ? null : running
     return this.#progress.succeed({
       ...change,
+      notes: [...(change.notes ?? notes), ...ways],
       touched: [],
       isIrreversible: false,
       running: wanted,
@@ -237,37 +272,54 @@ export class Change {
     const { workloads, time } = this.#init
     const { namespace, wanted, running, touched, installed, message, lastApplied } = this.#record
     await workloads.writeSecrets(namespace, await secretsOf(this.#record, running))
-    const added = touched.filter(({ revision }) => revision === 0).map(({ name }) => name)
-    // Uninstalling a part that has adopted objects would delete what served before it.
-    const spared = (await this.#releaseOf(wanted))?.adopts === false ? [] : added
-    for (const part of touched.toReversed()) if (!spared.includes(part.name)) await this.#restore(part)
-    const left = installed.filter((name) => !added.includes(name))
-    const giveUpAt = time.now() + 1_000 * ((await this.#releaseOf(running))?.timeoutSeconds ?? 0)
+    const added = touched.filter(({ revision, isTakenOver }) => revision === 0 || isTakenOver)
+    // A first installation stays to be inspected. A server of 0.4.0 has not recorded what a part has adopted.
+    const isSpared = running === null || (await this.#releaseOf(wanted))?.adopts !== false
+    const spared = added.flatMap(({ name, isTakenOver }) => (isSpared && !isTakenOver ? name : []))
+    const former = await this.#releaseOf(running)
+    for (const { name, revision } of touched.toReversed().filter((each) => !spared.includes(each.name))) {
+      const part = former?.parts.find((each) => each.name === name)
+      // A restored site may lack the release.
+      const helm = part && (await this.#helm(former!.id).catch(() => undefined))
+      if (helm) await this.#note(await helm.restoreCrds(requestOf(part, running!, true)))
+      await this.#note(await (await this.#anyHelm()).rollback(name, revision))
+    }
+    const left = installed.filter((name) => !added.some((each) => each.name === name))
+    const skipped = former?.parts.flatMap(({ name, skipsWait }) => (skipsWait ? name : [])) ?? []
+    const awaited = [...left, ...added.flatMap(({ name, revision }) => (revision > 0 ? name : []))].filter(
+      (name) => !skipped.includes(name),
+    )
+    const giveUpAt = time.now() + 1_000 * ((former ?? (await this.#releaseOf(wanted)))?.timeoutSeconds ?? 0)
     for (; ; await this.#pause()) {
-      await workloads.unstick(namespace, left)
-      const { unready } = await workloads.health(namespace, left)
+      await workloads.unstick(namespace, awaited)
+      const { unready } = await workloads.health(namespace, awaited)
       if (unready.length > 0 && time.now() < giveUpAt) continue
       const rest = unready.length === 0 ? '' : `, but ${listed(unready)} ${are(unready.length)} not ready`
-      return this.#progress.fail(`${message}. Rolled back to ${running?.version}${rest}`, {
-        touched: [],
-        installed: [...left, ...spared],
-        ...(spared.length > 0 && { leftover: lastApplied }),
-        notes: spared.map(
-          (name) => `The new part ${name} stays installed, because it may have adopted objects.`,
-        ),
-        lastApplied: running?.release ?? lastApplied,
-      })
+      if (running !== null)
+        await workloads.deleteSecrets(namespace, await droppedSecrets(this.#record, wanted, running))
+      await this.#note(spared.map((name) => `The new part ${name} stays installed.`))
+      return this.#progress.fail(
+        `${message}. Rolled back to ${running?.version ?? 'what ran before'}${rest}`,
+        {
+          touched: [],
+          installed: [...left, ...spared],
+          ...(spared.length > 0 && { leftover: lastApplied }),
+          lastApplied: running?.release ?? lastApplied,
+        },
+      )
     }
   }
 
-  async #restore({ name, revision }: TouchedPart): Promise<void> {
-    const { workloads } = this.#init
-    const { namespace, namespaces, lastApplied, running } = this.#record
-    const { hasOwners } = await workloads.protectClaims(namespaces)
-    // Any Helm will do, and a restored site may have only the running release.
-    const helm = await this.#helm(lastApplied).catch(() => this.#helm(running?.release ?? lastApplied))
-    await workloads.unblockHelm(namespace, name)
-    await (revision === 0 ? helm.uninstall(name, hasOwners) : helm.rollback(name, revision))
+  /** Any Helm will do, and a restored site may have only the running release. */
+  #anyHelm(): Promise<Helm> {
+    const { lastApplied, running } = this.#record
+    return this.#helm(lastApplied).catch(() => this.#helm(running?.release ?? lastApplied))
+  }
+
+  async #note(notes: Notes): Promise<void> {
+    if (notes.length === 0) return
+    const scrubbed = await Promise.all(notes.map((each) => this.#progress.scrub(each)))
+    await this.#save({ notes: [...new Set([...this.#record.notes, ...scrubbed])].slice(0, appLimits.notes) })
   }
 
   async #giveUp(cause: string): Promise<void> {
@@ -277,7 +329,10 @@ export class Change {
     if (wanted === null) return this.#progress.fail(cause)
     if (step === 'pruning')
       return this.#finish({
-        notes: [await this.#progress.scrub(`A dropped part is still installed: ${cause}.`)],
+        notes: [
+          ...this.#record.notes,
+          await this.#progress.scrub(`A dropped part is still installed: ${cause}.`),
+        ],
       })
     // Before the rollback removes the evidence.
     const faults = await workloads
@@ -287,7 +342,8 @@ export class Change {
       )
       .catch(() => [])
     const why = (await this.#progress.scrub([...faults, cause].join('; '))).slice(0, causeLengthMax)
-    if (running === null) return this.#progress.fail(`${why}. There is no version to roll back to`)
+    if (running === null && !touched.some(({ isTakenOver }) => isTakenOver))
+      return this.#progress.fail(`${why}. There is no version to roll back to`)
     if (this.#record.isIrreversible || (await this.#releaseOf(wanted))?.rollsBack === false)
       return this.#progress.fail(`${why}. It was not rolled back`, { isIrreversible: touched.length > 0 })
     await this.#enter('rolling-back', { message: why })
@@ -299,7 +355,8 @@ export class Change {
   }
 
   async #helm(release: Hash): Promise<Helm> {
-    const helm = this.#helms.get(release) ?? (await helmOf(this.#init, release, this.#attempt.signal))
+    const helm =
+      this.#helms.get(release) ?? (await helmOf(this.#init, release, this.#record, this.#attempt.signal))
     this.#helms.set(release, helm)
     return helm
   }

@@ -1,38 +1,40 @@
-import { isHook, isTest, type Rendered, requiredSecrets, titleOf } from '../../../apps/objects.ts'
-import type { AppPorts, Helm } from '../../../apps/ports.ts'
-import { isOwnNamespace, postRender } from '../../../apps/post-render.ts'
+import { holdsData } from '../../../apps/edits.ts'
+import { idOf, isHook, isTest, type Rendered, titleOf } from '../../../apps/objects.ts'
+import { requiredSecrets } from '../../../apps/pod-needs.ts'
+import type { AppPorts, Helm, PartPlan, PartRequest } from '../../../apps/ports.ts'
 import { type AppRecord, type Deployment } from '../../../apps/record.ts'
 import { type AppBlob, type AppPart, type AppRelease, refused } from '../../../apps/release.ts'
 import type { AppSecrets } from '../../../apps/secrets.ts'
 import type { Hash } from '../../../core/model/ids.ts'
+import { sameData } from '../../../core/model/same-data.ts'
 import { listed } from '../../../core/status/phrases.ts'
-import { hasCode } from '../../../errors/index.ts'
 import type { Uses } from '../../runtime/feature.ts'
-import { causeOf } from './faults.ts'
 import type { Library } from './library.ts'
 import { architectureOf, type Situated } from './situation.ts'
+
+const adoptHint = 'To take that over, set `adopt: true` in app.yaml'
 
 export interface CheckInit extends Situated, Pick<AppPorts, 'helm' | 'workloads'>, Uses<'facts'> {
   readonly library: Pick<Library, 'get' | 'index' | 'verify' | 'pathOf'>
 }
 
-export interface RenderedPart {
+export interface CheckedPart extends PartPlan {
   readonly part: AppPart
-  readonly objects: readonly Rendered[]
-  /** CRDs and the namespace, which Helm does not upgrade. */
-  readonly prerequisites: readonly Rendered[]
+  /** It takes over a Helm release, or other objects that may be serving. */
+  readonly isTakenOver: boolean
 }
 
 /** The Helm of a release, after its program and charts have been fetched and verified. */
 export async function helmOf(
   { library, helm, facts }: CheckInit,
   id: Hash,
+  { namespaces }: AppRecord,
   signal: AbortSignal,
 ): Promise<Helm> {
   const tools = (release: AppRelease): readonly AppBlob[] =>
     [release.helm[architectureOf(facts)] ?? [], release.parts.map(({ chart }) => chart)].flat()
   await library.verify(tools(await library.index(id)))
-  return helm(await library.get(id, tools, { signal }), library.pathOf, signal)
+  return helm(await library.get(id, tools, { signal }), namespaces, library.pathOf, signal)
 }
 
 export async function secretsOf(
@@ -53,38 +55,27 @@ export async function scrubberOf(record: AppRecord): Promise<(text: string) => s
   return (text) => all.reduce<string>(withoutSecrets, text)
 }
 
-export async function renderParts(
-  { workloads }: CheckInit,
-  release: AppRelease,
-  { wanted: { values }, installed }: AppRecord & { readonly wanted: Deployment },
-  helm: () => Promise<Helm>,
-): Promise<readonly RenderedPart[]> {
-  const rendered: RenderedPart[] = []
-  for (const part of release.parts) {
-    const { objects, crds } = await (
-      await helm()
-    ).render(part, values[part.name] ?? '', await workloads.kubeVersion(), installed.includes(part.name))
-    const prerequisites = [...crds, ...objects.filter((each) => isOwnNamespace(each, release.namespace))]
-    try {
-      rendered.push({
-        part,
-        prerequisites,
-        objects: postRender(objects, { ...release, isTested: part.isTested }),
-      })
-    } catch (error) {
-      throw hasCode(error, 'ERR_APP_REFUSED') ? error : refused(causeOf(error))
-    }
-  }
-  return rendered
+export function requestOf(part: AppPart, { values }: Deployment, isRollback: boolean): PartRequest {
+  return { part, values: values[part.name] ?? '', isRollback }
 }
 
-/** Renders the wanted release with the site's values. Changes nothing. Throws ERR_APP_REFUSED if it cannot run here. */
+/** The site's Secrets that the first deployment has, and the second lacks. */
+export async function droppedSecrets(
+  record: AppRecord,
+  from: Deployment | null,
+  to: Deployment | null,
+): Promise<readonly string[]> {
+  const [before, after] = [await secretsOf(record, from), await secretsOf(record, to)]
+  return Object.keys(before).filter((name) => !Object.hasOwn(after, name))
+}
+
+/** Plans the wanted release with the site's values. Changes nothing. Throws ERR_APP_REFUSED if it cannot run here. */
 export async function check(
   init: CheckInit,
   record: AppRecord,
   wanted: Deployment,
   signal: AbortSignal,
-): Promise<readonly RenderedPart[]> {
+): Promise<readonly CheckedPart[]> {
   const release = await init.library.index(wanted.release)
   const foreign =
     init
@@ -97,22 +88,37 @@ export async function check(
       `it is not built for ${listed(foreign.map(({ name }) => name))}. Add ${foreign[0].architecture} to its \`architectures\``,
     )
   const secrets = await secretsOf(record, wanted)
-  let helm: Promise<Helm> | undefined
-  const parts = await renderParts(
-    init,
-    release,
-    { ...record, wanted },
-    () => (helm ??= helmOf(init, release.id, signal)),
-  )
+  if (release.parts.length === 0) return []
+  const helm = await helmOf(init, release.id, record, signal)
+  const parts: CheckedPart[] = []
+  let isPreceded = !sameData(secrets, await secretsOf(record, record.running).catch(() => ({})))
+  for (const part of release.parts) {
+    const isForeign = !record.installed.includes(part.name) && (await helm.state(part.name)).exists
+    if (isForeign && !release.adopts)
+      throw refused(
+        `muster has not installed the Helm release ${release.namespace}/${part.name}. ${adoptHint}`,
+      )
+    const plan = await helm.plan(requestOf(part, wanted, record.isRollback), isPreceded)
+    parts.push({ ...plan, part, isTakenOver: isForeign || plan.foreign.some((each) => !holdsData(each)) })
+    isPreceded ||= plan.changes.length > 0
+  }
   const hasSeveralParts = record.installed.some((name) => release.parts.some((part) => part.name !== name))
-  if (helm !== undefined && hasSeveralParts) await checkOwners(await helm, record, parts)
+  if (hasSeveralParts) await checkOwners(helm, record, parts)
+  const taken = parts.flatMap((each) => each.foreign).map(titleOf)
+  if (taken.length > 0 && !release.adopts)
+    throw refused(`the site has ${listed(taken)} already, from elsewhere. ${adoptHint}`)
+  const leaving = await droppedSecrets(record, record.running, wanted).catch((): readonly string[] => [])
   const objects = parts.flatMap((each) => each.objects).filter((each) => !isTest(each))
   if (objects.some(mayCreateSecrets)) return parts
   for (const object of objects) {
     for (const name of new Set(requiredSecrets(object))) {
       const isProvided =
         Object.hasOwn(secrets, name) || objects.some((each) => each.kind === 'Secret' && each.name === name)
-      if (!isProvided && !(await init.workloads.hasSecret(object.namespace || release.namespace, name)))
+      if (
+        !isProvided &&
+        (leaving.includes(name) ||
+          !(await init.workloads.hasSecret(object.namespace || release.namespace, name)))
+      )
         throw refused(
           `${titleOf(object)} needs the Secret ${name}. Add it with \`muster app secret ${release.name} ${name}\``,
         )
@@ -129,23 +135,16 @@ function mayCreateSecrets(object: Rendered): boolean {
   )
 }
 
-/** The objects of an installed part. */
-export async function objectsOf(helm: Helm, part: string): Promise<readonly Rendered[]> {
-  const { revision } = await helm.state(part)
-  return revision === 0 ? [] : helm.manifest(part, revision)
-}
-
 /** Helm refuses an object of another part halfway through the change, or adopts it and then prunes it with that part. */
 async function checkOwners(
   helm: Helm,
   { installed, namespace }: AppRecord,
-  parts: readonly RenderedPart[],
+  parts: readonly CheckedPart[],
 ): Promise<void> {
-  const idOf = (object: Rendered): string => `${titleOf(object)} ${object.namespace || namespace}`
   for (const owner of installed) {
-    const owned = new Set((await objectsOf(helm, owner)).map(idOf))
+    const owned = new Set((await helm.manifest(owner)).map((each) => idOf(each, namespace)))
     for (const { part, objects } of parts.filter((each) => each.part.name !== owner)) {
-      const moved = objects.find((each) => owned.has(idOf(each)))
+      const moved = objects.find((each) => owned.has(idOf(each, namespace)))
       if (moved !== undefined)
         throw refused(
           `${titleOf(moved)} cannot move from the part ${owner} to ${part.name}. Leave it there, or rename it`,
@@ -155,7 +154,7 @@ async function checkOwners(
 }
 
 /** Where the parts may have volumes. Charts often put roles into the namespaces of others. */
-export function namespacesOf(parts: readonly RenderedPart[]): readonly string[] {
+export function namespacesOf(parts: readonly CheckedPart[]): readonly string[] {
   return parts
     .flatMap(({ objects }) => objects)
     .flatMap(({ apiVersion, namespace }) =>

@@ -23,6 +23,7 @@ import type { Lease } from './lease.ts'
 import type { Library } from './library.ts'
 import type { Memory } from './memory.ts'
 import type { Situated } from './situation.ts'
+import { StrayImages } from './stray-images.ts'
 import { clipped, type Report } from './wire.ts'
 
 /** How often the records are read and announced while nothing happens. */
@@ -60,6 +61,7 @@ export class Coordinator implements Controller {
   readonly #init: CoordinatorInit
   readonly #reports = new Map<NodeId, Report | undefined>()
   readonly #taints = new Map<NodeId, boolean>()
+  readonly #strays: StrayImages
   #offeredAt = Number.NEGATIVE_INFINITY
   #records: readonly AppRecord[] = []
   #last = { situation: '', at: 0 }
@@ -67,6 +69,7 @@ export class Coordinator implements Controller {
 
   constructor(init: CoordinatorInit) {
     this.#init = init
+    this.#strays = new StrayImages(init)
   }
 
   get isActive(): boolean {
@@ -96,6 +99,7 @@ export class Coordinator implements Controller {
     // An API that is down has its own condition.
     if ((await this.read().catch(() => undefined)) === undefined) return
     this.#last = { situation, at: time.now() }
+    await this.#strays.look(this.#records)
     await this.announce()
     await this.#taintNewNodes()
   }
@@ -118,7 +122,9 @@ export class Coordinator implements Controller {
   }
 
   async list(): Promise<readonly AppItem[]> {
-    return (await this.read()).map(({ value }) => this.#itemOf(value))
+    const records = (await this.read()).map(({ value }) => value)
+    await this.#strays.look(records)
+    return records.map((each) => this.#itemOf(each))
   }
 
   /** The record that a submission would lead to, with the version that it replaces. */
@@ -221,6 +227,7 @@ export class Coordinator implements Controller {
         running &&
         !sameData([wanted.values, wanted.secrets], [running.values, running.secrets]) &&
         'The next delegated release gets the values and secrets of this failed request.',
+      this.#strays.noteOn(record),
       ...record.notes,
       ...record.restoreHints,
     ]

@@ -1,14 +1,12 @@
 import type { AppDiff } from '../../../api/app-resources.ts'
 import { apiVersion } from '../../../api/resources.ts'
-import { diffObjects } from '../../../apps/diff.ts'
-import type { Rendered } from '../../../apps/objects.ts'
 import { type AppRecord, versionOf } from '../../../apps/record.ts'
 import { refused } from '../../../apps/release.ts'
 import type { Submission } from '../../../apps/request.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import { within } from '../../../system/time.ts'
 import type { Uses } from '../../runtime/feature.ts'
-import { check, type CheckInit, helmOf, objectsOf, scrubberOf, secretsOf } from './check.ts'
+import { check, type CheckInit, droppedSecrets, helmOf, scrubberOf, secretsOf } from './check.ts'
 import type { Coordinator } from './coordinator.ts'
 import { clipped } from './wire.ts'
 
@@ -43,13 +41,13 @@ export class Diffs {
 }
 
 async function diffOf(init: CheckInit, record: AppRecord, signal: AbortSignal): Promise<AppDiff> {
-  const { wanted, running, installed, lastApplied, namespace } = record
+  const { wanted, running, installed, lastApplied } = record
   if (wanted === null) throw refused('a diff needs a release')
-  const after = (await check(init, record, wanted, signal)).flatMap(({ objects }) => objects)
-  const before: Rendered[] = []
-  if (installed.length > 0) {
-    const helm = await helmOf(init, after.length > 0 ? wanted.release : lastApplied, signal)
-    for (const name of installed) before.push(...(await objectsOf(helm, name)))
+  const parts = await check(init, record, wanted, signal)
+  const changes = parts.flatMap((each) => each.changes)
+  for (const name of installed.filter((each) => !parts.some(({ part }) => part.name === each))) {
+    const helm = await helmOf(init, parts.length > 0 ? wanted.release : lastApplied, record, signal)
+    changes.push(...(await helm.planRemoval(name)))
   }
   const [old, next, scrub] = await Promise.all([
     secretsOf(record, running),
@@ -62,7 +60,10 @@ async function diffOf(init: CheckInit, record: AppRecord, signal: AbortSignal): 
       .map(
         (name) => ({ action: name in old ? 'change' : 'add', object: `Secret ${name}`, fields: [] }) as const,
       ),
-    ...diffObjects(before, after, namespace).map((change) => ({
+    ...(await droppedSecrets(record, running, wanted)).map(
+      (name) => ({ action: 'prune', object: `Secret ${name}`, fields: [] }) as const,
+    ),
+    ...changes.map((change) => ({
       ...change,
       fields: change.fields.map((line) => clipped(scrub(line))),
     })),

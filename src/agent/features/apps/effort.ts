@@ -1,6 +1,6 @@
 import { backoffMs } from '../../../system/backoff.ts'
 import type { Time } from '../../../system/time.ts'
-import type { RenderedPart } from './check.ts'
+import type { CheckedPart } from './check.ts'
 
 const retries = { firstMs: 1_500, maxMs: 120_000 }
 /** Ten steps of progress for each of a hundred nodes, and their errors. */
@@ -9,8 +9,8 @@ const statesMax = 4_096
 /** What a server remembers while it works on one request. A server that takes over starts without it. */
 export class Effort {
   readonly request: string
-  /** Spares the upgrade a second rendering. */
-  parts: readonly RenderedPart[] | undefined
+  /** Spares the upgrade a second check. */
+  parts: readonly CheckedPart[] | undefined
   readonly #time: Pick<Time, 'now'>
   readonly #states = new Set<string>()
   #advancedAt = 0

@@ -1,3 +1,4 @@
+import type { AppVersion } from '../../../api/app-resources.ts'
 import type { AppPorts } from '../../../apps/ports.ts'
 import { type AppBlob, type AppRelease, blobsOf, type ReadChunk, readRelease } from '../../../apps/release.ts'
 import type { AppStore, Download } from '../../../apps/store.ts'
@@ -18,7 +19,11 @@ interface LibraryInit
   readonly memory: Memory
 }
 
-export function offsiteEnding(release: Hash): string {
+export function offsiteName(app: string, { version, release }: AppVersion): string {
+  return `${app}-${version}${offsiteEnding(release)}`
+}
+
+function offsiteEnding(release: Hash): string {
   return `-${release.slice(0, 16)}.app`
 }
 
@@ -131,16 +136,21 @@ export class Library {
 
   /** From peers, servers first, or else from the off-site copy. */
   #fromSite(release: Hash): ReadChunk {
-    const { chunks, time, situation, self, signal, offsite } = this.#init
+    const { chunks, time, situation, self, signal, offsite, memory } = this.#init
     const peers = (situation()?.nodes ?? [])
       .filter(({ id }) => id !== self)
       .toSorted((a, b) => Number(b.isServer) - Number(a.isServer))
     const fetcher = new ChunkFetcher({ chunks, time, sources: () => peers.map(({ id }) => id) }, 'stored')
+    const [name] = memory.announcement.items.flatMap((item) =>
+      [item.running, item.previous].flatMap((each) =>
+        each?.release === release ? offsiteName(item.name, each) : [],
+      ),
+    )
     let copy: ReturnType<NonNullable<typeof offsite>['find']> | undefined
     return async (id) => {
       const bytes =
         (copy ? undefined : await fetcher.download(id, signal)) ??
-        (await (await (copy ??= offsite?.find(offsiteEnding(release))))?.read(id))
+        (await (await (copy ??= offsite?.find(offsiteEnding(release), name, signal)))?.read(id))
       if (bytes === undefined) throw new MusterError('ERR_APP_MISSING', { release: release.slice(0, 16) })
       return bytes
     }

@@ -5,7 +5,7 @@ import type { AppStore } from '../../../apps/store.ts'
 import type { Controller } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { Coordinator } from './coordinator.ts'
-import { type Library, offsiteEnding } from './library.ts'
+import { type Library, offsiteName } from './library.ts'
 import type { Memory } from './memory.ts'
 
 interface OffsiteInit extends Pick<AppPorts, 'offsite'>, Uses<'signal'> {
@@ -36,7 +36,7 @@ export function offsiteCopies({
         if (running === null || memory.kept.copiedOffsite.includes(running.release)) continue
         const pack = await packOf(await library.get(running.release, blobsOf), appStore.read)
         await offsite.save(
-          `${name}-${running.version}${offsiteEnding(running.release)}`,
+          offsiteName(name, running),
           () => streamPack(pack, signal),
           bytesOf(pack.chunks),
           signal,

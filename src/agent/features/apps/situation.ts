@@ -24,6 +24,7 @@ export interface Situation {
   readonly history: string
   /** Whether every node knows applications. */
   readonly isSupported: boolean
+  readonly level: number
   readonly operators: readonly string[]
   readonly nodes: readonly AppNode[]
   /** The first ready server. Nodes may disagree for a moment, which the Lease makes harmless. */
@@ -65,6 +66,7 @@ export function situationOf({ glance, connected }: Uses<'glance' | 'connected'>)
     networkId: header.networkId,
     history: `${header.clusterId}/${header.epoch}`,
     isSupported: levelOf(header) >= 4,
+    level: levelOf(header),
     operators,
     nodes,
     coordinator: nodes.find(({ isServer, runsPods }) => isServer && runsPods)?.id,

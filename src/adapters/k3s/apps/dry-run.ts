@@ -1,0 +1,105 @@
+import { type Fields, isHook, objectOf, type Rendered, withFields } from '../../../apps/objects.ts'
+import { fieldsOf } from '../../../core/model/json.ts'
+import type { KubeAnswer, KubeRequest } from '../kube-api.ts'
+import { type AdminApi, messageIn, writeMs } from './admin-api.ts'
+
+/** Stands in for a namespace that does not exist yet, and for that of a hook, which is made anew. */
+const emptyNamespace = 'kube-public'
+
+/** What the API says to an object, without storing it. */
+export interface Trial {
+  readonly object: Rendered
+  readonly live: Rendered | undefined
+  /**
+   * - `client-side`: only a client-side apply takes it, as kubectl's does.
+   * - `lenient`: it has fields that the API would drop, which Helm 3 allowed.
+   * - `immutable`: it is valid, but the live object cannot become it.
+   * - `unknown`: the answer may depend on other objects of the change.
+   */
+  readonly verdict:
+    | 'accepted'
+    | 'client-side'
+    | 'lenient'
+    | 'immutable'
+    | 'invalid'
+    | 'unknown-kind'
+    | 'unknown'
+    | 'outage'
+  /** What a server-side apply would store. */
+  readonly result?: Rendered
+  readonly message?: string
+}
+
+export interface Sender {
+  readonly namespace: string
+  /** The Helm release. Without one, muster applies the object itself. */
+  readonly part?: string
+}
+
+export function isOwnedBy({ annotations }: Rendered, { namespace, part }: Sender): boolean {
+  return (
+    annotations['meta.helm.sh/release-name'] === part &&
+    annotations['meta.helm.sh/release-namespace'] === namespace
+  )
+}
+
+export async function dryRun(api: AdminApi, object: Rendered, sender: Sender): Promise<Trial> {
+  const own = await api.pathOf(object, sender.namespace)
+  if (own === undefined) return { object, live: undefined, verdict: 'unknown-kind' }
+  const found = object.name === '' || isHook(object) ? undefined : await api.find<Fields>({ path: own })
+  const live = found && objectOf(found)
+  const isNamespaced = /\/namespaces\/[^/]+\/[^/]+\/[^/]*$/.test(own)
+  if (object.name === '' || (isHook(object) && !isNamespaced)) return { object, live, verdict: 'unknown' }
+  const elsewhere = own.replace(/\/namespaces\/[^/]+\//, `/namespaces/${emptyNamespace}/`)
+  const body = bodyOf(object, sender)
+  const send = (path: string, query: string, request: Omit<KubeRequest, 'path'>): Promise<KubeAnswer> =>
+    api.ask({ path: `${path}?dryRun=All&${query}`, body, timeoutMs: writeMs, ...request })
+  const apply = (path: string): Promise<KubeAnswer> =>
+    send(path, `force=true&fieldManager=${sender.part ? 'helm' : 'muster'}`, {
+      method: 'PATCH',
+      patch: 'apply-patch+yaml',
+    })
+  let path = isHook(object) ? elsewhere : own
+  let applied = await apply(path)
+  // A server-side apply reads its JSON as YAML, which refuses or changes these characters.
+  const isGarbled = /[\u007F-\u009F\uFFFE\uFFFF]/.test(JSON.stringify(body))
+  if (!live && applied.status >= 400 && isNamespaced && !(await api.find({ path: namespaceIn(path) })))
+    applied = await apply((path = elsewhere))
+  if (applied.status < 300 && !isGarbled)
+    return { object, live, verdict: 'accepted', result: objectOf(fieldsOf(applied.body)) }
+
+  const create = (at: string, query: string): Promise<KubeAnswer> =>
+    send(at.replace(/\/[^/]+$/, ''), query, { method: 'POST' })
+  const resourceVersion = fieldsOf(found?.['metadata'])['resourceVersion']
+  const whole = (query: string): Promise<KubeAnswer> =>
+    live
+      ? send(path, query, { method: 'PUT', body: withFields(body, ['metadata'], { resourceVersion }) })
+      : create(path, query)
+  const strict = await whole('fieldValidation=Strict')
+  // A server-side apply answers 500 to a field that its schema lacks.
+  const telling = applied.status >= 500 ? strict : applied
+  const verdictOf = async (): Promise<Trial['verdict']> => {
+    if (strict.status < 300) return 'client-side'
+    if (telling.status >= 500 || telling.status === 429) return 'outage'
+    if (![400, 413, 422].includes(telling.status)) return 'unknown'
+    // 409: it has passed the validation, but its name is taken.
+    const passes = async (query: string): Promise<boolean> =>
+      [201, 409].includes((await create(elsewhere, query)).status)
+    if (live && applied.status < 500 && (await passes('fieldValidation=Strict'))) return 'immutable'
+    return strict.status === 400 && (await passes('fieldValidation=Ignore')) ? 'lenient' : 'invalid'
+  }
+  return { object, live, verdict: await verdictOf(), message: messageIn(telling) }
+}
+
+function namespaceIn(path: string): string {
+  return `/api/v1${/\/namespaces\/[^/]+/.exec(path)?.[0]}`
+}
+
+/** As Helm sends it. The path names the namespace. */
+function bodyOf({ fields }: Rendered, { namespace, part }: Sender): Fields {
+  const plain = withFields(fields, ['metadata'], { namespace: undefined })
+  if (part === undefined) return plain
+  const annotations = { 'meta.helm.sh/release-name': part, 'meta.helm.sh/release-namespace': namespace }
+  const labelled = withFields(plain, ['metadata', 'labels'], { 'app.kubernetes.io/managed-by': 'Helm' })
+  return withFields(labelled, ['metadata', 'annotations'], annotations)
+}

@@ -1,0 +1,287 @@
+import type { AppChange } from '../../../api/app-resources.ts'
+import { changedFields, changeOf, manualEditsIn } from '../../../apps/diff.ts'
+import { edited, holdsData, isMarkedKept, isOwnNamespace, preciousIn } from '../../../apps/edits.ts'
+import type { HelmProgram, Rendering } from '../../../apps/helm.ts'
+import {
+  eventsOf,
+  type Fields,
+  fieldsBelow,
+  idOf,
+  isCrd,
+  isHook,
+  type Rendered,
+  titleOf,
+  without,
+} from '../../../apps/objects.ts'
+import type { PartPlan, PartRequest } from '../../../apps/ports.ts'
+import { type AppPart, type AppRelease, refused } from '../../../apps/release.ts'
+import { fieldsOf } from '../../../core/model/json.ts'
+import { hasCode } from '../../../errors/index.ts'
+import { sha256 } from '../../../system/sha256.ts'
+import type { AdminApi } from './admin-api.ts'
+import { claimsIn } from './claims.ts'
+import { dryRun, isOwnedBy, type Trial } from './dry-run.ts'
+import { deploymentAnnotation, HelmHistory, runningIn } from './helm-history.ts'
+
+export interface PartsInit {
+  readonly api: AdminApi
+  readonly helm: HelmProgram
+  readonly release: Pick<AppRelease, 'id' | 'namespace' | 'images' | 'timeoutSeconds'>
+  /** Where the application may have claims. */
+  readonly namespaces: readonly string[]
+  readonly signal: AbortSignal
+}
+
+export interface Plan extends PartPlan {
+  /** The Chart.yaml of the next revision. */
+  readonly chart: Fields
+  /** The revision to which a rollback goes. */
+  readonly target: number | undefined
+  readonly isInstall: boolean
+  readonly trials: readonly Trial[]
+  /** The release's namespace, if the chart describes it. */
+  readonly ownNamespace: readonly Rendered[]
+  /** Objects of the running revision, or of a failed installation, that are to be deleted. */
+  readonly pruned: readonly Rendered[]
+}
+
+/** Renders a part with Helm, and asks the API about each object. The check, the diff and the change all use this. */
+export class Planner {
+  readonly #init: PartsInit
+  readonly #history: HelmHistory
+  /** By digest. One change reads the same revisions several times. */
+  readonly #manifests = new Map<string, readonly Rendered[]>()
+
+  constructor(init: PartsInit) {
+    this.#init = init
+    this.#history = new HelmHistory(init.api, init.release.namespace)
+  }
+
+  /** @param crds those that are not applied yet */
+  async plan(request: PartRequest, crds: readonly Rendered[], isPreceded: boolean): Promise<Plan> {
+    const { api, release } = this.#init
+    const { namespace } = release
+    const { part } = request
+    const entries = await this.#history.list(part.name)
+    const running = runningIn(entries)
+    const last = entries.at(-1)?.status === 'uninstalled' ? undefined : entries.at(-1)
+    const before = await this.objectsOf(part.name, running || (last?.revision ?? 0))
+    const target = request.isRollback ? await this.#revisionWith(request) : undefined
+    const early = await this.#try(crds, undefined)
+    const isEarly = isPreceded || early.some(isChanged) || /^(pending-|uninstalling)/.test(last?.status ?? '')
+    const rendering =
+      target === undefined
+        ? await this.#render(request, running === 0, isEarly)
+        : { objects: await this.objectsOf(part.name, target), chart: {} }
+    const ownNamespace = rendering.objects.filter((each) => isOwnNamespace(each, namespace))
+    const objects =
+      target === undefined
+        ? edited(rendering.objects, { ...release, isTested: part.isTested })
+        : rendering.objects
+    const event = running === 0 ? '-install' : '-upgrade'
+    const isRun = (hook: Rendered): boolean =>
+      !part.skipsHooks && eventsOf(hook).some((each) => each.endsWith(event))
+    early.push(...(await this.#try(target === undefined ? ownNamespace : [], undefined)))
+    const trials = unsure(
+      await this.#try(
+        objects.filter((each) => !isHook(each) || isRun(each)),
+        part.name,
+      ),
+      early,
+      isPreceded,
+    )
+    const { owners } = await claimsIn(api, this.#init.namespaces)
+    if (target === undefined && !part.skipsValidation)
+      for (const trial of [...(request.isRollback ? [] : early), ...trials])
+        judge(trial, part, owners, namespace)
+    const wasServerSide = running > 0 && (await this.#history.read(part.name, running)).isServerSide
+    const sent = trials.filter(({ object }) => !isHook(object))
+    const dropped = await this.#dropped(
+      without(before, [...objects, ...crds, ...ownNamespace], namespace),
+      before,
+      owners,
+    )
+    const old = new Map(before.map((each) => [idOf(each, namespace), each]))
+    const { annotations, dependencies: _, ...chart } = rendering.chart
+    return {
+      objects,
+      foreign: sent
+        .filter(
+          ({ object, live }) =>
+            live && !old.has(idOf(object, namespace)) && !isOwnedBy(live, { namespace, part: part.name }),
+        )
+        .map(({ object }) => object),
+      changes: [
+        ...early.flatMap((each) => changeIn(each, undefined, true, namespace)),
+        ...sent.flatMap((each) =>
+          changeIn(each, old.get(idOf(each.object, namespace)), wasServerSide, namespace),
+        ),
+        ...dropped.map(({ action, object }) => changeOf(action, object, namespace)),
+      ],
+      chart: {
+        ...chart,
+        annotations: { ...fieldsOf(annotations), [deploymentAnnotation]: this.#digestOf(request) },
+      },
+      target,
+      isInstall: running === 0,
+      trials,
+      ownNamespace,
+      pruned: dropped.flatMap(({ action, object }) => (action === 'prune' ? object : [])),
+    }
+  }
+
+  async planRemoval(name: string): Promise<readonly AppChange[]> {
+    const { api, namespaces, release } = this.#init
+    const objects = await this.objectsOf(name, (await this.#history.list(name)).at(-1)?.revision ?? 0)
+    const dropped = await this.#dropped(objects, objects, (await claimsIn(api, namespaces)).owners)
+    return dropped.map(({ action, object }) => changeOf(action, object, release.namespace))
+  }
+
+  /** The files in `crds/`, which Helm would create but never upgrade. */
+  async crdsOf({ part, values }: PartRequest): Promise<readonly Rendered[]> {
+    const { helm } = this.#init
+    if (part.skipsCrds || !(await helm.hasCrds(part))) return []
+    return (await helm.template(part, values, await this.kubeVersion())).crds
+  }
+
+  /** None for revision 0. */
+  async objectsOf(name: string, revision: number): Promise<readonly Rendered[]> {
+    if (revision === 0) return []
+    const { manifest } = await this.#history.read(name, revision)
+    const digest = sha256(manifest)
+    const objects = this.#manifests.get(digest) ?? (await this.#init.helm.read(manifest, name))
+    this.#manifests.set(digest, objects)
+    return objects
+  }
+
+  /** Throws ERR_NOT_READY while the API is down. */
+  async kubeVersion(): Promise<string> {
+    await this.#init.api.send({ path: '/api/v1/namespaces/kube-system' })
+    return (await this.#init.api.send<{ gitVersion: string }>({ path: '/version' })).gitVersion
+  }
+
+  /** @param isEarly whether the cluster may still lack something that the chart asks for */
+  async #render({ part, values }: PartRequest, isInstall: boolean, isEarly: boolean): Promise<Rendering> {
+    const { helm } = this.#init
+    try {
+      return await helm.render(part, values, isInstall)
+    } catch (error) {
+      if (!hasCode(error, 'ERR_APP_REFUSED')) throw error
+      const version = await this.kubeVersion()
+      // A second failure, with the API up in between, is no outage.
+      if (!isEarly) return helm.render(part, values, isInstall)
+      // Some charts refuse an upgrade unless they can look up their passwords.
+      const offline = helm
+        .template(part, values, version, !isInstall)
+        .catch(() => helm.template(part, values, version))
+      return { objects: (await offline).objects, chart: {} }
+    }
+  }
+
+  async #try(objects: readonly Rendered[], part: string | undefined): Promise<Trial[]> {
+    const { api, release, signal } = this.#init
+    const trials: Trial[] = []
+    for (const object of objects) {
+      signal.throwIfAborted()
+      trials.push(await dryRun(api, object, { namespace: release.namespace, ...(part && { part }) }))
+    }
+    return trials
+  }
+
+  async #dropped(
+    objects: readonly Rendered[],
+    siblings: readonly Rendered[],
+    owners: readonly Rendered[],
+  ): Promise<readonly { readonly action: 'keep' | 'prune'; readonly object: Rendered }[]> {
+    const { api, release } = this.#init
+    const loose = new Set(without(objects, [...preciousIn(siblings), ...owners], release.namespace))
+    const found = []
+    for (const object of objects) {
+      const live = await api.get(object, release.namespace)
+      if (live !== undefined)
+        found.push({ action: loose.has(object) && !isMarkedKept(live) ? 'prune' : 'keep', object } as const)
+    }
+    return found
+  }
+
+  async #revisionWith(request: PartRequest): Promise<number | undefined> {
+    const { name } = request.part
+    for (const { revision, status } of (await this.#history.list(name)).toReversed()) {
+      const hasRun = status === 'deployed' || status === 'superseded'
+      if (hasRun && (await this.#history.read(name, revision)).deployment === this.#digestOf(request))
+        return revision
+    }
+    return undefined
+  }
+
+  #digestOf({ values }: PartRequest): string {
+    return sha256(`${this.#init.release.id}\n${values}`)
+  }
+}
+
+function isChanged({ live, result }: Trial): boolean {
+  return !live || !result || changedFields(live, result).length > 0
+}
+
+/** The API has judged a custom resource by a CRD that the change replaces, or an earlier part may bring its kind. */
+function unsure(trials: readonly Trial[], early: readonly Trial[], isPreceded: boolean): readonly Trial[] {
+  const groups = [...early, ...trials]
+    .filter((each) => isCrd(each.object) && isChanged(each))
+    .map(({ object }) => `${String(fieldsOf(object.fields['spec'])['group'])}/`)
+  return trials.map((trial) => {
+    const { object, live, verdict } = trial
+    const isOutdated =
+      groups.some((group) => object.apiVersion.startsWith(group)) ||
+      (isPreceded && object.apiVersion.includes('.'))
+    return isOutdated && verdict !== 'accepted' ? { object, live, verdict: 'unknown' } : trial
+  })
+}
+
+/** Throws ERR_APP_REFUSED if Helm would fail at this object. */
+function judge(
+  { object, verdict, message }: Trial,
+  part: AppPart,
+  owners: readonly Rendered[],
+  namespace: string,
+): void {
+  const refuse = (advice: string): never => {
+    throw refused(`Kubernetes refuses ${titleOf(object)}: ${message?.slice(0, 500)}. ${advice}`)
+  }
+  const set = (option: string): string => `set \`${option}\` for the part ${part.name}`
+  if (verdict === 'unknown-kind')
+    throw refused(`Kubernetes does not serve ${object.apiVersion}, which ${titleOf(object)} needs`)
+  if (verdict === 'invalid') refuse(`If only this check is wrong, ${set('validate: false')}`)
+  if (verdict === 'lenient' && !part.isClientSide)
+    refuse(`To drop such fields as Helm 3 did, ${set('server_side: false')}`)
+  if (verdict !== 'immutable') return
+  if (!mayRecreate(object, owners, namespace))
+    refuse('muster does not recreate it, because that would delete data')
+  if (!part.recreates) refuse(`To delete it and create it anew, ${set('force: true')}`)
+}
+
+export function mayRecreate(object: Rendered, owners: readonly Rendered[], namespace: string): boolean {
+  return !holdsData(object) && without([object], owners, namespace).length > 0
+}
+
+/** @param isExact whether the dry run has removed the fields that Helm set before, and sets no longer */
+function changeIn(
+  { object, live, result, verdict }: Trial,
+  old: Rendered | undefined,
+  isExact: boolean,
+  namespace: string,
+): readonly AppChange[] {
+  if (live === undefined) return [changeOf('add', object, namespace)]
+  const named = new Set(fieldsBelow(object.fields).map(([path]) => path))
+  const pathOf = (line: string): string => line.slice(0, line.indexOf(': '))
+  const set = result
+    ? changedFields(live, result)
+    : changedFields(live, object).filter((line) => named.has(pathOf(line)))
+  const removed =
+    old && !(isExact && result) ? changedFields(old, object).filter((line) => !named.has(pathOf(line))) : []
+  const lines = [
+    ...(verdict === 'immutable' ? ['it is deleted and created anew'] : []),
+    ...new Set([...set, ...removed]),
+    ...(result ? manualEditsIn(result).map((path) => `${path}: stays as it was edited with kubectl`) : []),
+  ]
+  return lines.length === 0 ? [] : [changeOf('change', object, namespace, lines)]
+}

@@ -1,0 +1,2 @@
+replicas: 2
+limit: 10000000
