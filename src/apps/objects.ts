@@ -1,5 +1,5 @@
 import { parseAllDocuments } from 'yaml'
-import { fieldsOf, isObject, itemsOf, textOf } from '../core/model/json.ts'
+import { fieldsOf, isObject, textOf } from '../core/model/json.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
@@ -108,11 +108,15 @@ export function isTest(object: Rendered): boolean {
 }
 
 /** Every field of a value with its path, such as `spec.ports[0].port`. */
-export function* fieldsBelow(value: unknown, path = ''): Generator<readonly [path: string, value: unknown]> {
-  yield [path, value]
-  for (const [at, item] of itemsOf(value).entries()) yield* fieldsBelow(item, `${path}[${at}]`)
-  for (const [key, item] of Object.entries(fieldsOf(value)))
-    yield* fieldsBelow(item, path === '' ? key : `${path}.${key}`)
+export function fieldsBelow(top: unknown): readonly (readonly [path: string, value: unknown])[] {
+  const found: (readonly [string, unknown])[] = []
+  const visit = (value: unknown, path: string): void => {
+    found.push([path, value])
+    if (Array.isArray(value)) for (const [at, item] of value.entries()) visit(item, `${path}[${at}]`)
+    else if (isObject(value)) for (const key in value) visit(value[key], path === '' ? key : `${path}.${key}`)
+  }
+  visit(top, '')
+  return found
 }
 
 /** A copy with these fields added to the map at a path. */

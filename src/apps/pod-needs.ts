@@ -15,7 +15,7 @@ export interface Container {
 /** The specs of pods at any depth: custom resources have pod templates too. */
 function podsOf(object: Rendered): readonly Fields[] {
   if (isCrd(object)) return []
-  return [...fieldsBelow(object.fields)]
+  return fieldsBelow(object.fields)
     .map(([, value]) => fieldsOf(value))
     .filter(({ containers, initContainers }) => Array.isArray(containers ?? initContainers))
     .filter(({ nodeSelector }) => fieldsOf(nodeSelector)['kubernetes.io/os'] !== 'windows')
@@ -53,7 +53,7 @@ const afterWord = new RegExp(
 /** What looks like an image anywhere: Kubernetes operators get some in arguments, variables, files and custom resources. */
 export function likelyImages(object: Rendered): readonly string[] {
   if (isCrd(object) || object.kind === 'Secret') return []
-  return [...fieldsBelow(object.fields)]
+  return fieldsBelow(object.fields)
     .flatMap(([path, value]) => phrasesOf(path, value))
     .flatMap((phrase) => [
       ...(phrase.match(withHost) ?? []),
@@ -78,7 +78,7 @@ function phrasesOf(path: string, value: unknown): readonly string[] {
 /** The Secrets without which the object's pods cannot start. */
 export function requiredSecrets(object: Rendered): readonly string[] {
   return podsOf(object)
-    .flatMap((pod) => [...fieldsBelow(pod)])
+    .flatMap((pod) => fieldsBelow(pod))
     .flatMap(([path, value]) => {
       const { name, secretName, optional } = fieldsOf(value)
       if (!/(\.secretKeyRef|\]\.secretRef|\]\.secret)$/.test(path) || optional === true) return []

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AppChange } from '../../../api/app-resources.ts'
 import { literalChart } from '../../../apps/chart.ts'
+import { notAdopted } from '../../../apps/adoption.ts'
 import { manualEditsIn } from '../../../apps/diff.ts'
 import { holdsData, isMarkedKept, preciousIn } from '../../../apps/edits.ts'
 import {
@@ -125,6 +126,8 @@ export class HelmParts implements Helm {
   async #deploy({ part, values }: PartRequest, plan: Plan): Promise<void> {
     const { api, helm } = this.#init
     const { objects, trials, isInstall } = plan
+    // The check has not seen what an earlier part has made since.
+    if (plan.foreign.length > 0 && !this.#init.release.adopts) throw notAdopted(plan.foreign)
     await this.#applyOwn(plan.ownNamespace, false)
     const claims = await this.#protect(part.name)
     if (part.recreates) await this.#makeWay(trials, claims)

@@ -16,6 +16,7 @@ import {
 import type { PartPlan, PartRequest } from '../../../apps/ports.ts'
 import { type AppPart, type AppRelease, refused } from '../../../apps/release.ts'
 import { fieldsOf } from '../../../core/model/json.ts'
+import { sameData } from '../../../core/model/same-data.ts'
 import { hasCode } from '../../../errors/index.ts'
 import { sha256 } from '../../../system/sha256.ts'
 import type { AdminApi } from './admin-api.ts'
@@ -26,7 +27,7 @@ import { deploymentAnnotation, HelmHistory, runningIn } from './helm-history.ts'
 export interface PartsInit {
   readonly api: AdminApi
   readonly helm: HelmProgram
-  readonly release: Pick<AppRelease, 'id' | 'namespace' | 'images' | 'timeoutSeconds'>
+  readonly release: Pick<AppRelease, 'id' | 'namespace' | 'images' | 'adopts' | 'timeoutSeconds'>
   /** Where the application may have claims. */
   readonly namespaces: readonly string[]
   readonly signal: AbortSignal
@@ -90,7 +91,7 @@ export class Planner {
       early,
       isPreceded,
     )
-    const { owners } = await claimsIn(api, this.#init.namespaces)
+    const { owners } = await claimsIn(api, [...new Set([namespace, ...this.#init.namespaces])])
     if (target === undefined && !part.skipsValidation)
       for (const trial of [...(request.isRollback ? [] : early), ...trials])
         judge(trial, part, owners, namespace)
@@ -220,7 +221,7 @@ export class Planner {
 }
 
 function isChanged({ live, result }: Trial): boolean {
-  return !live || !result || changedFields(live, result).length > 0
+  return !live || !result || !sameData(live.fields['spec'], result.fields['spec'])
 }
 
 /** The API has judged a custom resource by a CRD that the change replaces, or an earlier part may bring its kind. */

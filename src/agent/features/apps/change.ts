@@ -225,8 +225,7 @@ export class Change {
     const { workloads } = this.#init
     const { namespace, namespaces, installed, wanted, running } = this.#record
     const dropped = installed.filter((name) => !kept.includes(name))
-    if (wanted !== null)
-      await workloads.deleteSecrets(namespace, await droppedSecrets(this.#record, running, wanted))
+    await workloads.deleteSecrets(namespace, await droppedSecrets(this.#record))
     if (dropped.length === 0) return this.#finish({ installed: kept, leftover: '' })
     for (const name of dropped.toReversed()) await (await this.#anyHelm()).uninstall(name)
     // A dropped part may have had a Secret of the same name.
@@ -295,8 +294,6 @@ export class Change {
       const { unready } = await workloads.health(namespace, awaited)
       if (unready.length > 0 && time.now() < giveUpAt) continue
       const rest = unready.length === 0 ? '' : `, but ${listed(unready)} ${are(unready.length)} not ready`
-      if (running !== null)
-        await workloads.deleteSecrets(namespace, await droppedSecrets(this.#record, wanted, running))
       await this.#note(spared.map((name) => `The new part ${name} stays installed.`))
       return this.#progress.fail(
         `${message}. Rolled back to ${running?.version ?? 'what ran before'}${rest}`,

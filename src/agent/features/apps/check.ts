@@ -1,3 +1,4 @@
+import { notAdopted } from '../../../apps/adoption.ts'
 import { holdsData } from '../../../apps/edits.ts'
 import { idOf, isHook, isTest, type Rendered, titleOf } from '../../../apps/objects.ts'
 import { requiredSecrets } from '../../../apps/pod-needs.ts'
@@ -11,8 +12,6 @@ import { listed } from '../../../core/status/phrases.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { Library } from './library.ts'
 import { architectureOf, type Situated } from './situation.ts'
-
-const adoptHint = 'To take that over, set `adopt: true` in app.yaml'
 
 export interface CheckInit extends Situated, Pick<AppPorts, 'helm' | 'workloads'>, Uses<'facts'> {
   readonly library: Pick<Library, 'get' | 'index' | 'verify' | 'pathOf'>
@@ -59,13 +58,14 @@ export function requestOf(part: AppPart, { values }: Deployment, isRollback: boo
   return { part, values: values[part.name] ?? '', isRollback }
 }
 
-/** The site's Secrets that the first deployment has, and the second lacks. */
-export async function droppedSecrets(
-  record: AppRecord,
-  from: Deployment | null,
-  to: Deployment | null,
-): Promise<readonly string[]> {
-  const [before, after] = [await secretsOf(record, from), await secretsOf(record, to)]
+/** The site's Secrets that the wanted version drops. A rollback drops none: its version may have had one from elsewhere. */
+export async function droppedSecrets(record: AppRecord): Promise<readonly string[]> {
+  const { running, wanted, isRollback } = record
+  if (wanted === null || isRollback) return []
+  const [before, after] = [
+    await secretsOf(record, running).catch(() => ({})),
+    await secretsOf(record, wanted),
+  ]
   return Object.keys(before).filter((name) => !Object.hasOwn(after, name))
 }
 
@@ -95,19 +95,16 @@ export async function check(
   for (const part of release.parts) {
     const isForeign = !record.installed.includes(part.name) && (await helm.state(part.name)).exists
     if (isForeign && !release.adopts)
-      throw refused(
-        `muster has not installed the Helm release ${release.namespace}/${part.name}. ${adoptHint}`,
-      )
+      throw notAdopted([{ kind: 'the Helm release', name: `${release.namespace}/${part.name}` }])
     const plan = await helm.plan(requestOf(part, wanted, record.isRollback), isPreceded)
     parts.push({ ...plan, part, isTakenOver: isForeign || plan.foreign.some((each) => !holdsData(each)) })
     isPreceded ||= plan.changes.length > 0
   }
   const hasSeveralParts = record.installed.some((name) => release.parts.some((part) => part.name !== name))
   if (hasSeveralParts) await checkOwners(helm, record, parts)
-  const taken = parts.flatMap((each) => each.foreign).map(titleOf)
-  if (taken.length > 0 && !release.adopts)
-    throw refused(`the site has ${listed(taken)} already, from elsewhere. ${adoptHint}`)
-  const leaving = await droppedSecrets(record, record.running, wanted).catch((): readonly string[] => [])
+  const taken = parts.flatMap((each) => each.foreign)
+  if (taken.length > 0 && !release.adopts) throw notAdopted(taken)
+  const leaving = await droppedSecrets(record)
   const objects = parts.flatMap((each) => each.objects).filter((each) => !isTest(each))
   if (objects.some(mayCreateSecrets)) return parts
   for (const object of objects) {

@@ -60,7 +60,7 @@ async function diffOf(init: CheckInit, record: AppRecord, signal: AbortSignal): 
       .map(
         (name) => ({ action: name in old ? 'change' : 'add', object: `Secret ${name}`, fields: [] }) as const,
       ),
-    ...(await droppedSecrets(record, running, wanted)).map(
+    ...(await droppedSecrets(record)).map(
       (name) => ({ action: 'prune', object: `Secret ${name}`, fields: [] }) as const,
     ),
     ...changes.map((change) => ({

@@ -1,3 +1,4 @@
+import { fieldsOf, itemsOf } from '../../../core/model/json.ts'
 import type { RuleViolation } from '../../../config/index.ts'
 import { closest } from '../../../config/index.ts'
 import { errorIn, mentions, warningIn } from './site.ts'
@@ -65,7 +66,28 @@ export function checkRegistries(file: SiteFile, site: Site): readonly RuleViolat
       return [warningIn(file, at, 'k3s ignores this key', suggestion)]
     })
   }
-  return check(document.value, registries, [])
+  const unused = unusedLogins(document.value).map(({ name, endpoint }) =>
+    warningIn(
+      file,
+      document.lineOf('configs', name),
+      `this entry does not apply to the endpoint ${endpoint}, whose port differs`,
+      `Name it \`${endpoint}\`.`,
+    ),
+  )
+  return [...check(document.value, registries, []), ...unused]
+}
+
+/** The entries of `configs` that fit no endpoint, but have the host of one that lacks an entry. */
+function unusedLogins(value: unknown): readonly { readonly name: string; readonly endpoint: string }[] {
+  const [mirrors, configs] = [fieldsOf(fieldsOf(value)['mirrors']), fieldsOf(fieldsOf(value)['configs'])]
+  const endpoints = Object.values(mirrors)
+    .flatMap((mirror) => itemsOf(fieldsOf(mirror)['endpoint']))
+    .map((url) => String(url).replace(/^\w+:\/\/([^/]*@)?|(?<=[^:/])\/.*/g, ''))
+  const hostOf = (name: string): string => name.replace(/:\d+$/, '')
+  return Object.keys(configs).flatMap((name) => {
+    const endpoint = endpoints.find((each) => hostOf(each) === hostOf(name) && !(each in configs))
+    return endpoint === undefined || endpoints.includes(name) ? [] : { name, endpoint }
+  })
 }
 
 const nameFaults: readonly (readonly [RegExp, string])[] = [
