@@ -101,9 +101,11 @@ function kubectlSteps(server: ApiServer, [first, second]: readonly string[]): re
     await context(namespace)
     const apply = (): Promise<string> => server.run('kubectl', 'apply', '--server-side', '-k', directory)
     // The first time, a custom resource may come before its CRD is established.
-    await apply()
-      .catch(apply)
-      .finally(() => context('default'))
+    try {
+      await apply().catch(apply)
+    } finally {
+      await context('default')
+    }
   })
 }
 

@@ -64,6 +64,8 @@ export interface PartRequest {
   readonly isRollback: boolean
 }
 
+export type Change = AppChange
+
 /** What applying a part would do. */
 export interface PartPlan {
   /** With the hooks. */

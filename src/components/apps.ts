@@ -119,7 +119,7 @@ function offsiteOf(
     },
     async find(ending, whole, signal) {
       const name = directory && (await namesIn(directory)).find((each) => each.endsWith(ending))
-      if (name) return openPackFiles(name, [join(directory!, name)])
+      if (name) return openPackFiles(name, [join(directory, name)])
       const { s3 } = backup
       if (s3 === undefined || whole === undefined) return undefined
       const { getRange, sizeOf } = await import('../adapters/backups/s3.ts')

@@ -2,7 +2,16 @@
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -273,6 +282,20 @@ it("finds an upgrade's images, and warns of a password, a fixed Job and an outda
   expect(output).toMatch(
     /can read Secret db.*Job a cannot be changed.*web:1, which the release calls \S+web:2.*exit 0/s,
   )
+})
+
+it("takes a local dependency as it is now, and reads a chart's version as it is typed", async () => {
+  const parts = 'parts: [{ name: a, chart: ./front, version: 1.10 }]'
+  for (const tag of [1, 2]) {
+    write({
+      'front/Chart.yaml':
+        '{ apiVersion: v2, name: front, version: 1.0.0, dependencies: [{ name: api, version: 1.0.0, repository: "file://../api" }] }',
+      'api/Chart.yaml': '{ apiVersion: v2, name: api, version: 1.0.0 }',
+      'api/templates/pod.yaml': pod(`api:${tag}`),
+    })
+    expect(await build(parts, '--dry-run')).toBe(`docker.io/library/api:${tag}\nexit 0`)
+  }
+  expect(readdirSync(`${root}/front`)).toEqual(['Chart.yaml'])
 })
 
 it.each([

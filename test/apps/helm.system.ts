@@ -297,7 +297,7 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
   it('sends any text as kubectl does, in any style of YAML', async () => {
     const app = new App('text')
     const units = [
-      ...' \t\n\r\\"\'#:-{}|>%aé😀\u0085\u2028\u007F\u0001',
+      ...Array.from(' \t\n\r\\"\'#:-{}|>%aé😀\u0085\u2028\u007F\u0001'),
       '---',
       '\n\n',
       '{{',

@@ -3,13 +3,19 @@ import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { AwsV4Signer } from 'aws4fetch'
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
+import { writeRelease } from '../../simulations/sequences/site/apps.ts'
 import { putObject } from '../../src/adapters/backups/s3.ts'
 import { fetchBytes } from '../../src/adapters/fetch.ts'
+import { appPaths } from '../../src/apps/places.ts'
+import { readRelease } from '../../src/apps/release.ts'
+import { releaseIn } from '../../src/apps/request.ts'
+import { verifier } from '../../src/components/app-tools.ts'
+import { createAppPorts } from '../../src/components/apps.ts'
 import type { S3Target } from '../../src/core/ports.ts'
 import { sendRequest } from '../../src/system/http.ts'
 import { timeFactor } from '../support/time-factor.ts'
@@ -95,6 +101,21 @@ it('refuses an unknown CA, and uploads to a locked bucket as soon as the system 
     await expect(put(changes)).rejects.toThrow("add its CA to the system's trust store")
   copyFileSync(at('public.crt'), at('store.crt'))
   await put()
+})
+
+it('gets a release back from the bucket', async () => {
+  copyFileSync(at('public.crt'), at('store.crt'))
+  const { signal } = new AbortController()
+  const backup = { s3: { ...credentials, endpoint, bucket: 'locked', prefix: 'north' } }
+  const { offsite } = createAppPorts({ root: directory, k3sPath: '', config: { backup } as never }, {})
+  const file = readFileSync(await writeRelease(at('shop.app'), '1'))
+  mkdirSync(at(appPaths.directory), { recursive: true })
+  await offsite!.save('shop-1+2-a.app', () => ReadableStream.from([file]), file.length, signal)
+  expect(await offsite!.find('-b.app', 'shop-1+2-b.app', signal)).toBeUndefined()
+  const pack = await offsite!.find('-a.app', 'shop-1+2-a.app', signal)
+  expect(await readRelease(releaseIn(pack!.head.apps[0]!)!, pack!.read, verifier)).toMatchObject({
+    version: '1',
+  })
 })
 
 it('uses the proxy for downloads, and for uploads only on request', async () => {

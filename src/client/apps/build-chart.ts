@@ -41,13 +41,13 @@ export async function packaged(
       ...(repo && !isInRegistry ? ['--repo', repo] : []),
       ...(version ? ['--version', version] : []),
     ]
-    await fetch(['pull', source, '--destination', out.path, ...from], [source], packaging)
+    await download(['pull', source, '--destination', out.path, ...from], [source], packaging)
   }
   return await readFile(join(out.path, (await readdir(out.path))[0]!))
 }
 
 /** As for images, a registry on loopback may speak plain HTTP. */
-async function fetch(
+async function download(
   words: readonly string[],
   sources: readonly string[],
   { program, part, build }: Packaging,
@@ -99,7 +99,7 @@ async function withDependencies(
   }
   const listing = await output([program, 'dependency', 'list', copy], build)
   if (/\t(missing|wrong version)\s*$/m.test(listing))
-    await fetch(
+    await download(
       ['dependency', 'build', copy],
       dependencies.map(({ source }) => source),
       packaging,

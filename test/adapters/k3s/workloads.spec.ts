@@ -115,6 +115,39 @@ it('blames a ready pod only for a restart since the change', async () => {
   expect(await workloads.diagnose('shop', ['web'])).toEqual([expect.stringMatching(/^pod since/)])
 })
 
+it.each([
+  ['is up to date on the others', 'False', '2', [], []],
+  ['is outdated on another', 'False', '1', ['DaemonSet web'], ['here']],
+  ['has a broken pod on a node that is on', 'True', '1', ['DaemonSet web'], []],
+])('a DaemonSet that lacks one pod and %s', async (_, isOn, hash, unready, deleted) => {
+  const own = (name: string, revision: string): object => ({
+    name,
+    namespace: 'shop',
+    labels: { 'controller-revision-hash': revision },
+    ownerReferences: [{ kind: 'DaemonSet', name: 'web' }],
+  })
+  const ready = (status: string): object => ({ conditions: [{ type: 'Ready', status }] })
+  const cluster = clusterOf({
+    nodes: [
+      { metadata: { name: 'h1' }, status: ready('True') },
+      { metadata: { name: 'h2' }, status: ready(isOn) },
+    ],
+    daemonsets: [
+      { metadata: metadataOf('web'), spec: {}, status: { desiredNumberScheduled: 2, numberReady: 1 } },
+    ],
+    controllerrevisions: [2, 1].map((revision) => ({ metadata: own('web', `${revision}`), revision })),
+    pods: [
+      { metadata: own('here', hash), spec: { nodeName: 'h1' }, status: ready('True') },
+      { metadata: own('there', '1'), spec: { nodeName: 'h2' }, status: ready('False') },
+    ],
+  })
+  await cluster.workloads.unstick('shop', ['web'])
+  expect([(await cluster.workloads.health('shop', ['web'])).unready, cluster.deleted]).toEqual([
+    unready,
+    deleted,
+  ])
+})
+
 it('deletes only the replaced pods that a shutdown has ended', async () => {
   const cluster = clusterOf({ pods })
   await deleteShutdownPods(cluster)

@@ -11,6 +11,7 @@ import { Applier, type ApplierInit } from '../../../src/agent/features/apps/appl
 import type { Lacking } from '../../../src/agent/features/apps/coordinator.ts'
 import { Lease } from '../../../src/agent/features/apps/lease.ts'
 import type { Situation } from '../../../src/agent/features/apps/situation.ts'
+import { StrayImages } from '../../../src/agent/features/apps/stray-images.ts'
 import { Wakeup } from '../../../src/agent/runtime/controller.ts'
 import type { OperationItem } from '../../../src/api/site-resources.ts'
 import { admit, compareAppVersions } from '../../../src/apps/admit.ts'
@@ -332,6 +333,20 @@ it('names the volumes that it has not backed up', async () => {
   site.backUp = async () => []
   await site.request('2').serve()
   expect(site.record.notes).toEqual([expect.stringMatching(/^No backup was made of shop\/data/)])
+})
+
+it('names the images that pods want and no release has', async () => {
+  const site = await running()
+  const strays = new StrayImages({
+    time: new VirtualTime(),
+    library: { index: async (id) => site.releases.get(id)! },
+    workloads: {
+      ...appPortsOf(() => site.cluster, new Map()).workloads,
+      imagesIn: async () => ['example.com/web:1', 'acme/engine:2'],
+    },
+  })
+  await strays.look([site.record])
+  expect(strays.noteOn(site.record)).toMatch(/Add to app.yaml: images: \[acme\/engine:2\]$/)
 })
 
 it('accepts the options of a part only when every node can read them', () => {

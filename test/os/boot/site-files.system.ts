@@ -210,6 +210,11 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
     one(registries, 'configs:\n  r/shops: {}'),
     /^warning: .*with a path or a project/,
   ],
+  [
+    'a login without the port',
+    one(registries, 'mirrors: {r: {endpoint: ["https://m:5000/v2"]}}\nconfigs: {m: {}}'),
+    /^warning: .*endpoint m:5000, whose port differs/,
+  ],
   ['a login for a domain', one(registries, 'configs:\n  "*.example.org": {}'), /^warning: .*with a wildcard/],
   [
     'a login that is not encoded',

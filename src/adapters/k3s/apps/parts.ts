@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { AppChange } from '../../../api/app-resources.ts'
 import { literalChart } from '../../../apps/chart.ts'
 import { notAdopted } from '../../../apps/adoption.ts'
 import { manualEditsIn } from '../../../apps/diff.ts'
@@ -15,7 +14,7 @@ import {
   without,
   yamlOf,
 } from '../../../apps/objects.ts'
-import type { Helm, Notes, PartPlan, PartRequest } from '../../../apps/ports.ts'
+import type { Change, Helm, Notes, PartPlan, PartRequest } from '../../../apps/ports.ts'
 import { refused } from '../../../apps/release.ts'
 import { fieldsOf } from '../../../core/model/json.ts'
 import { listed } from '../../../core/status/phrases.ts'
@@ -52,7 +51,7 @@ export class HelmParts implements Helm {
     return { objects, foreign, changes }
   }
 
-  planRemoval(name: string): Promise<readonly AppChange[]> {
+  planRemoval(name: string): Promise<readonly Change[]> {
     return this.#planner.planRemoval(name)
   }
 
@@ -305,9 +304,15 @@ interface CrdSpec {
 }
 
 /** A live object without what only the API may write. */
-function writable({ fields: { status: _, ...fields } }: Rendered): Rendered {
+function writable({ fields }: Rendered): Rendered {
   const own = ['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields']
-  return objectOf(withFields(fields, ['metadata'], Object.fromEntries(own.map((key) => [key, undefined]))))
+  return objectOf(
+    withFields(
+      { ...fields, status: undefined },
+      ['metadata'],
+      Object.fromEntries(own.map((key) => [key, undefined])),
+    ),
+  )
 }
 
 function staysNote(object: Rendered, cause = ''): string {

@@ -1,4 +1,3 @@
-import type { AppChange } from '../../../api/app-resources.ts'
 import { changedFields, changeOf, manualEditsIn } from '../../../apps/diff.ts'
 import { edited, holdsData, isMarkedKept, isOwnNamespace, preciousIn } from '../../../apps/edits.ts'
 import type { HelmProgram, Rendering } from '../../../apps/helm.ts'
@@ -13,7 +12,7 @@ import {
   titleOf,
   without,
 } from '../../../apps/objects.ts'
-import type { PartPlan, PartRequest } from '../../../apps/ports.ts'
+import type { Change, PartPlan, PartRequest } from '../../../apps/ports.ts'
 import { type AppPart, type AppRelease, refused } from '../../../apps/release.ts'
 import { fieldsOf } from '../../../core/model/json.ts'
 import { sameData } from '../../../core/model/same-data.ts'
@@ -131,7 +130,7 @@ export class Planner {
     }
   }
 
-  async planRemoval(name: string): Promise<readonly AppChange[]> {
+  async planRemoval(name: string): Promise<readonly Change[]> {
     const { api, namespaces, release } = this.#init
     const objects = await this.objectsOf(name, (await this.#history.list(name)).at(-1)?.revision ?? 0)
     const dropped = await this.#dropped(objects, objects, (await claimsIn(api, namespaces)).owners)
@@ -270,7 +269,7 @@ function changeIn(
   old: Rendered | undefined,
   isExact: boolean,
   namespace: string,
-): readonly AppChange[] {
+): readonly Change[] {
   if (live === undefined) return [changeOf('add', object, namespace)]
   const named = new Set(fieldsBelow(object.fields).map(([path]) => path))
   const pathOf = (line: string): string => line.slice(0, line.indexOf(': '))
