@@ -15,20 +15,32 @@ type File = readonly [path: string, text: string]
 /** The chart of a part that has manifests. Its CRDs come first, as those in a chart's `crds/` do. */
 export function chartOf(name: string, appVersion: string, objects: readonly Rendered[]): Buffer {
   const version = /^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$/.test(appVersion) ? appVersion : '0.0.0'
-  return literalChart(
-    { name, version, appVersion },
-    objects.filter((each) => !isCrd(each)),
-    filesOf('crds', objects.filter(isCrd)),
-  )
+  return archiveOf({ name, version, appVersion }, template, [
+    ...objectFiles(objects.filter((each) => !isCrd(each))),
+    ...filesOf('crds', objects.filter(isCrd)),
+  ])
 }
 
-/** A chart archive that installs these objects. They are files and not templates, so a `{{` in them survives. */
-export function literalChart(
-  metadata: Fields,
-  objects: readonly Rendered[],
-  more: readonly File[] = [],
-): Buffer {
-  return archiveOf(metadata, template, [...filesOf('objects', objects), ...more])
+/** A chart that installs these objects. They are in a subchart, of which Helm's record of 1 MiB keeps no copy. */
+export function literalChart(metadata: Fields, objects: readonly Rendered[], more: readonly File[]): Buffer {
+  const name = 'muster-objects'
+  const inner: readonly File[] = [
+    ['Chart.yaml', jsonOf({ apiVersion: 'v2', name, version: '1.0.0' })],
+    ['templates/objects.yaml', template],
+    ...objectFiles(objects),
+  ]
+  return archiveOf(metadata, '', [
+    ...inner.map(([path, text]): File => [`charts/${name}/${path}`, text]),
+    ...more,
+  ])
+}
+
+/** They are files and not templates, so a `{{` in them survives. Helm removes `<no value>` from all that it renders. */
+function objectFiles(objects: readonly Rendered[]): readonly File[] {
+  const safe = objects.map(({ text, fields }) => ({
+    text: text.includes('<no value>') ? jsonOf(fields).replaceAll('<no value>', '\\u003cno value>') : text,
+  }))
+  return filesOf('objects', safe)
 }
 
 export function archiveOf(metadata: Fields, onlyTemplate: string, files: readonly File[]): Buffer {

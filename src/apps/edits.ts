@@ -45,14 +45,18 @@ export function edited(objects: readonly Rendered[], rules: EditRules): readonly
 
 /** The objects of a part that are never deleted. A generated password must outlive the volume that was made with it. */
 export function preciousIn(objects: readonly Rendered[]): readonly Rendered[] {
-  const hasClaims = objects.some(
-    ({ kind, fields }) =>
-      kind === 'PersistentVolumeClaim' || Array.isArray(fieldsOf(fields['spec'])['volumeClaimTemplates']),
-  )
+  const keepsSecrets = hasClaims(objects)
   return objects.filter(
     (each) =>
       (holdsData(each) && !isTest(each) && !(isHook(each) && each.kind === 'CustomResourceDefinition')) ||
-      (each.kind === 'Secret' && hasClaims && !isHook(each)),
+      (each.kind === 'Secret' && keepsSecrets && !isHook(each)),
+  )
+}
+
+export function hasClaims(objects: readonly Rendered[]): boolean {
+  return objects.some(
+    ({ kind, fields }) =>
+      kind === 'PersistentVolumeClaim' || Array.isArray(fieldsOf(fields['spec'])['volumeClaimTemplates']),
   )
 }
 

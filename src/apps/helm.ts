@@ -88,29 +88,43 @@ export class HelmProgram {
     })
   }
 
-  /** Renders without a cluster. `crds` are the files in the `crds/` of the chart and its enabled dependencies. */
+  /** Renders without a cluster. */
   async template(
     part: AppPart,
     values: string,
     kubeVersion: string,
     isUpgrade = false,
-  ): Promise<Record<'objects' | 'crds', readonly Rendered[]>> {
-    const output = await this.#run(async (write) => [
-      'template',
-      ...(await this.#chart(part, values, write)),
-      ...['--include-crds', `--kube-version=${kubeVersion}`, `--is-upgrade=${isUpgrade}`],
-      ...part.apiVersions.map((each) => `--api-versions=${each}`),
-    ])
-    const documents = documentsIn(output)
-    let source = ''
-    // Only the first document of a file in `crds/` has the comment.
-    const sources = documents.map((text) => (source = /^# Source: (.*)/.exec(text)?.[1] ?? source))
-    const read = await this.readEach(documents, (at) => sources[at]!)
-    const isInCrds = (at: number): boolean => /^[^/]+(\/charts\/[^/]+)*\/crds\//.test(sources[at]!)
-    return {
-      objects: read.filter((_, at) => !isInCrds(at)).flat(),
-      crds: read.filter((_, at) => isInCrds(at)).flat(),
-    }
+  ): Promise<readonly Rendered[]> {
+    const documents = await this.#template(part, values, kubeVersion, `--is-upgrade=${isUpgrade}`)
+    return (await this.readEach(documents, () => part.name)).flat()
+  }
+
+  /** What is in the `crds/` of the chart and its enabled dependencies. Helm prints it first. */
+  async crds(part: AppPart, values: string, kubeVersion: string): Promise<readonly Rendered[]> {
+    const all = await this.#template(part, values, kubeVersion, '--include-crds')
+    const others = await this.#template(part, values, kubeVersion, '--include-crds=false')
+    return (
+      await this.readEach(all.slice(0, all.length - others.length), () => `the CRDs of ${part.name}`)
+    ).flat()
+  }
+
+  async #template(
+    part: AppPart,
+    values: string,
+    kubeVersion: string,
+    flag: string,
+  ): Promise<readonly string[]> {
+    return documentsIn(
+      await this.#run(async (write) => [
+        'template',
+        ...(await this.#chart(part, values, write)),
+        ...[
+          flag,
+          `--kube-version=${kubeVersion}`,
+          ...part.apiVersions.map((each) => `--api-versions=${each}`),
+        ],
+      ]),
+    )
   }
 
   async hasCrds({ chart }: AppPart): Promise<boolean> {

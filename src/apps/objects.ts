@@ -90,6 +90,14 @@ export function isCrd({ kind }: ObjectName): boolean {
   return kind === 'CustomResourceDefinition'
 }
 
+/** Whether its kind is not one of Kubernetes' own. */
+export function isCustom({ apiVersion }: ObjectName): boolean {
+  return (
+    apiVersion.includes('.') &&
+    !/^[\w.]*(?<!gateway\.networking|snapshot\.storage)\.k8s\.io\//.test(apiVersion)
+  )
+}
+
 /** Such as `pre-install`. Empty for an object that is no hook. */
 export function eventsOf({ annotations }: Rendered): readonly string[] {
   return (

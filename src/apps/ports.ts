@@ -36,6 +36,8 @@ export interface Workloads {
   hasSecret(namespace: string, name: string): Promise<boolean>
   /** Creates the namespace too. */
   writeSecrets(namespace: string, secrets: AppSecrets): Promise<void>
+  /** Gives those of these Secrets that somebody else had made their values back. */
+  restoreSecrets(namespace: string, names: readonly string[]): Promise<void>
   /** Deletes those of these Secrets that no Helm release has made its own. */
   deleteSecrets(namespace: string, names: readonly string[]): Promise<void>
   /** Keeps k3s from pruning these objects when their manifest goes. */
@@ -60,6 +62,8 @@ export interface PartRequest {
   readonly part: AppPart
   /** The site's file for it. */
   readonly values: string
+  /** Sealed. A chart may look them up. */
+  readonly secrets: string
   /** Goes back to the revision that last had this release and these values, if Helm still has it. */
   readonly isRollback: boolean
 }

@@ -51,6 +51,8 @@ export interface AppRecord {
   readonly hasBegun: boolean
   /** Not empty after a failure that was not rolled back. */
   readonly touched: readonly TouchedPart[]
+  /** What the change to the running version has taken over, for its rollback. Absent before 0.5.0. */
+  readonly takenOver?: readonly TouchedPart[]
   /** A release with `rollback: false` has failed. Until a change succeeds, none is rolled back automatically. */
   readonly isIrreversible: boolean
   /** How often the current step has begun. */

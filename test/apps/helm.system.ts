@@ -127,7 +127,17 @@ class App extends AppSite {
   }
 
   installWithHelm(template: string): Promise<string> {
-    return server.run('helm', 'install', 'web', this.chart(template), '-n', this.name, '--create-namespace')
+    return server.run(
+      'helm',
+      'install',
+      'web',
+      this.chart(template),
+      '-n',
+      this.name,
+      '--create-namespace',
+      '--wait',
+      `--timeout=${5 * timeFactor}s`,
+    )
   }
 }
 
@@ -158,7 +168,10 @@ describe.concurrent('a release', { timeout }, () => {
   it("takes over Helm's release only when told, goes back to it, and keeps its namespace", async () => {
     const app = new App('takeover')
     const base = object('v1', 'Namespace', 'takeover')
-    await app.installWithHelm(base + claim('data') + web('args: [serving]'))
+    // It serves, although Helm has given up waiting for a claim.
+    await expect(
+      app.installWithHelm(base + claim('data') + claim('slow', fails) + web('args: [serving]')),
+    ).rejects.toThrow(/slow/)
     expect(await app.run(base + web(), { isChart: true })).toMatch(/adopt: true.*Nothing was changed/)
     expect(await app.run(base + broken, { adopt: true })).toMatch(/Rolled back to what ran before\.$/)
     expect([await app.web, app.record!.installed]).toEqual([expect.stringContaining('serving'), []])
@@ -166,12 +179,13 @@ describe.concurrent('a release', { timeout }, () => {
     expect(await app.diff(next)).toEqual([
       expect.stringMatching(/^change Deployment web.*serving -> \(none\)/),
       'keep PersistentVolumeClaim data',
+      'keep PersistentVolumeClaim slow',
     ])
     expect((await app.apply(next)).notes).toEqual([
       expect.stringContaining('helm rollback web 3 -n takeover'),
     ])
     expect(await app.kubectl('get namespace takeover')).toContain('Active')
-    expect(await app.names('persistentvolumeclaims')).toEqual(['data'])
+    expect(await app.names('persistentvolumeclaims')).toEqual(['data', 'slow'])
   })
 
   it("gives kubectl's objects back if their takeover fails", async () => {
@@ -179,6 +193,7 @@ describe.concurrent('a release', { timeout }, () => {
     await app.kubectl(
       `apply -f ${app.write('old.yaml', object('v1', 'Namespace', 'adopted') + web('args: [serving]'))}`,
     )
+    expect(await app.run(job('first', fails))).toMatch(/no version to roll back to/)
     expect(await app.run(web())).toMatch(/Deployment web already.*adopt: true/)
     expect(await app.run(broken + page('new'), { adopt: true })).toMatch(/Rolled back to what ran before\.$/)
     expect(await app.web).toContain('serving')
@@ -187,9 +202,12 @@ describe.concurrent('a release', { timeout }, () => {
 
   it('is installed with its hooks after a failed installation, whose other objects go', async () => {
     const app = new App('hooks')
-    const hooks = job('schema', 'helm.sh/hook: post-install') + claim('early', 'helm.sh/hook: pre-install')
+    const hooks =
+      job('schema', 'helm.sh/hook: post-install') +
+      claim('early', 'helm.sh/hook: pre-install') +
+      object('v1', 'Secret', 'db', '', 'helm.sh/hook: pre-install')
     expect(await app.run(broken + page('first') + hooks)).toMatch(/no version to roll back to/)
-    const uid = (): Promise<string> => app.kubectl('get pvc early -o jsonpath={.metadata.uid}')
+    const uid = (): Promise<string> => app.kubectl('get pvc/early secret/db -o jsonpath={..metadata.uid}')
     const before = await uid()
     expect(await app.run(web() + hooks)).toBe('running')
     expect([await app.names('jobs'), await app.names('configmaps'), await uid()]).toEqual([
@@ -269,7 +287,7 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
     await app.run(first)
     const refusals = [
       [first + web('ports: [{ containerPort: 0 }]'), /Deployment web.*containerPort.*`validate: false`/],
-      [job('load', '') + claim('data', '', 'ReadWriteMany'), /PersistentVolumeClaim data.*would delete data/],
+      [job('load', '') + claim('data', '', 'ReadWriteMany'), /PersistentVolumeClaim data.*could delete data/],
       [first + object('none.example.com/v1', 'Till', 'a'), /no matches for kind "Till"/],
       [first + web('replica: 1'), /unknown field.*`server_side: false`/, { server_side: false }],
       [job('load', '', 'args: [next]'), /Job load.*`force: true`/, { force: true }],
@@ -278,6 +296,29 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
       expect(await app.run(text)).toMatch(new RegExp(`${cause.source}.*Nothing was changed`))
       if (part) expect(await app.run(text, { part })).toBe('running')
     }
+  })
+
+  it('goes back without deleting a custom resource that cannot', async () => {
+    const app = new App('grown')
+    const rule = 'size: { type: integer, x-kubernetes-validations: [{ rule: self >= oldSelf }] }, a'
+    const kind = crd('grown.example.com', rule).replace('---\n', '---\n# Source: web/templates/crd.yaml\n')
+    const till = (size: number): string => kind + object('grown.example.com/v1', 'Till', 'a', `size: ${size}`)
+    expect(await app.run(till(1))).toBe('running')
+    expect(await app.run(till(2) + broken)).toMatch(/Rolled back to 1/)
+    expect([
+      await app.kubectl('get tills.grown.example.com a -o jsonpath={.size}'),
+      app.record!.notes,
+    ]).toEqual(['2', [expect.stringMatching(/^Till a cannot go back/)]])
+  })
+
+  it("keeps the values of somebody's Secret that it replaces", async () => {
+    const [app, workloads] = [new App('replaced'), new KubeWorkloads(api)]
+    await app.kubectl('create namespace replaced')
+    await app.kubectl('create secret generic db --from-literal=password=old')
+    for (const password of ['new', 'newer'])
+      await workloads.writeSecrets('replaced', { db: { password: btoa(password) } })
+    await workloads.restoreSecrets('replaced', ['db'])
+    expect(await app.kubectl('get secret db -o jsonpath={.data.password}')).toBe(btoa('old'))
   })
 
   it('goes on after Helm was killed', async () => {
@@ -323,6 +364,7 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
       'data:\n  text: >\n    backup \\\n      --all',
       'data:\n  text: |+\n    last\n\n',
       'data: { a: b,\nc: d }',
+      'data: { text: <no value> }',
     ].map((rest, at) => object('v1', 'ConfigMap', `odd${at}`, rest))
     const all = [...odd, ...documents, claim('data')].join('')
     expect(await app.run(all)).toBe('running')

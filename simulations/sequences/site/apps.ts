@@ -59,6 +59,7 @@ export function appPortsOf(
       writeSecrets: async (_, secrets) => void Object.assign(cluster().secrets, secrets),
       deleteSecrets: async (_, names) =>
         names.forEach((name) => delete (cluster().secrets as Record<string, unknown>)[name]),
+      restoreSecrets: nothing,
       disown: nothing,
       unstick: nothing,
       setTaint: nothing,

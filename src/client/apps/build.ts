@@ -130,15 +130,10 @@ export async function draftOf(
     const part = await buildPart(described, version, { program, renderer }, build)
     const example = { ...part, values: [...part.values, ...valuesIn(described.example_values, build)] }
     const own: Rendered[] = []
-    own.push(...(await renderer.template(example, '', kubeVersion)).objects)
+    own.push(...(await renderer.template(example, '', kubeVersion)))
     // A chart may have a migration only in an upgrade. Some refuse one unless they can look up their passwords.
     if (described.chart !== undefined)
-      own.push(
-        ...(await renderer.template(example, '', kubeVersion, true).then(
-          (each) => each.objects,
-          () => [],
-        )),
-      )
+      own.push(...(await renderer.template(example, '', kubeVersion, true).catch(() => [])))
     const values = (await renderer.readEach(part.values, (at) => described.values[at]!)).flat()
     objects.push(...own.filter((each) => part.isTested || !isTest(each)))
     parts.push(part)

@@ -148,6 +148,14 @@ it.each([
   ])
 })
 
+it('a Deployment whose ready pod is the old one is not ready', async () => {
+  const status = { replicas: 2, updatedReplicas: 1, readyReplicas: 1 }
+  const { workloads } = clusterOf({
+    deployments: [{ metadata: metadataOf('web'), spec: { replicas: 1 }, status }],
+  })
+  expect((await workloads.health('shop', ['web'])).unready).toEqual(['Deployment web'])
+})
+
 it('deletes only the replaced pods that a shutdown has ended', async () => {
   const cluster = clusterOf({ pods })
   await deleteShutdownPods(cluster)

@@ -314,6 +314,16 @@ it('takes over a Helm release only with `adopt`, and gives it back wherever the 
   }
 })
 
+it('gives a Helm release back when its takeover is rolled back by hand', async () => {
+  const site = await running()
+  site.cluster.helm['cache'] = [{ version: 'helm', status: 'deployed' }]
+  await site.request('2', { ...indexOf('2', ['db', 'web', 'cache']), adopts: true }).serve()
+  site.request('1')
+  Object.assign(site.record, { isRollback: true })
+  await site.serve()
+  expect(partsOf(site.cluster)).toBe(`cache helm deployed, ${old}`)
+})
+
 it('deletes a Secret that the site folder has dropped, unless a pod needs it', async () => {
   const secrets = await sealSecrets({ db: {} }, secretsKey)
   const site = new Site()

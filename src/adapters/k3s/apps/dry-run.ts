@@ -1,5 +1,5 @@
 import { type Fields, isHook, objectOf, type Rendered, withFields } from '../../../apps/objects.ts'
-import { fieldsOf } from '../../../core/model/json.ts'
+import { fieldsOf, itemsOf } from '../../../core/model/json.ts'
 import type { KubeAnswer, KubeRequest } from '../kube-api.ts'
 import { type AdminApi, messageIn, writeMs } from './admin-api.ts'
 
@@ -45,7 +45,8 @@ export function isOwnedBy({ annotations }: Rendered, { namespace, part }: Sender
 
 export async function dryRun(api: AdminApi, object: Rendered, sender: Sender): Promise<Trial> {
   const own = await api.pathOf(object, sender.namespace)
-  if (own === undefined) return { object, live: undefined, verdict: 'unknown-kind' }
+  if (own === undefined)
+    return { object, live: undefined, verdict: isHook(object) ? 'unknown' : 'unknown-kind' }
   const found = object.name === '' || isHook(object) ? undefined : await api.find<Fields>({ path: own })
   const live = found && objectOf(found)
   const isNamespaced = /\/namespaces\/[^/]+\/[^/]+\/[^/]*$/.test(own)
@@ -82,6 +83,11 @@ export async function dryRun(api: AdminApi, object: Rendered, sender: Sender): P
     if (strict.status < 300) return 'client-side'
     if (telling.status >= 500 || telling.status === 429) return 'outage'
     if (![400, 413, 422].includes(telling.status)) return 'unknown'
+    // A policy may treat the namespace that stands in differently. The API's own validation names fields.
+    const namesField = itemsOf(fieldsOf(fieldsOf(telling.body)['details'])['causes']).some(
+      (each) => 'field' in fieldsOf(each),
+    )
+    if (isNamespaced && path === elsewhere && applied.status < 500 && !namesField) return 'unknown'
     // 409: it has passed the validation, but its name is taken.
     const passes = async (query: string): Promise<boolean> =>
       [201, 409].includes((await create(elsewhere, query)).status)

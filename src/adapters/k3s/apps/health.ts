@@ -19,6 +19,7 @@ export interface Pod extends KubeObject {
 
 type Counts =
   | 'observedGeneration'
+  | 'replicas'
   | 'readyReplicas'
   | 'updatedReplicas'
   | 'updatedNumberScheduled'
@@ -39,7 +40,7 @@ export interface Workload {
   readonly status: Partial<Record<Counts, number>> & { readonly updateRevision?: string }
 }
 
-export function isAvailable({ metadata, spec, status }: Workload): boolean {
+export function isAvailable({ kind, metadata, spec, status }: Workload): boolean {
   const wanted = spec.replicas ?? status.desiredNumberScheduled ?? 0
   const { type, rollingUpdate } = spec.updateStrategy ?? {}
   const updated = status.updatedReplicas ?? status.updatedNumberScheduled ?? 0
@@ -47,6 +48,8 @@ export function isAvailable({ metadata, spec, status }: Workload): boolean {
   return (
     status.observedGeneration === metadata.generation &&
     isUpdated &&
+    // The ready ones may be the old pods.
+    (kind !== 'Deployment' || (status.replicas ?? 0) <= updated) &&
     (status.readyReplicas ?? status.numberReady ?? 0) >= wanted
   )
 }

@@ -40,14 +40,6 @@ export function adoptedFile(objects: readonly Rendered[]): readonly [string, str
   return [adoptedPath, jsonOf(objects.map(({ fields }) => fields))]
 }
 
-/** The revision that runs, or 0. Helm marks one as superseded before it marks the next as deployed. */
-export function runningIn(entries: readonly Entry[]): number {
-  const last = (wanted: string): Entry | undefined => entries.findLast(({ status }) => status === wanted)
-  return entries.at(-1)?.status === 'uninstalled'
-    ? 0
-    : ((last('deployed') ?? last('superseded'))?.revision ?? 0)
-}
-
 /** Helm's records of the releases in one namespace. */
 export class HelmHistory {
   readonly #api: AdminApi
@@ -71,6 +63,20 @@ export class HelmHistory {
         status: labels['status'] ?? '',
       }))
       .toSorted((a, b) => a.revision - b.revision)
+  }
+
+  /** The revision that runs, or 0. */
+  async running(name: string): Promise<number> {
+    const entries = await this.list(name)
+    if (entries.at(-1)?.status === 'uninstalled') return 0
+    const last = (wanted: string): Entry | undefined => entries.findLast(({ status }) => status === wanted)
+    // Helm marks one revision as superseded before it marks the next as deployed.
+    const deployed = last('deployed') ?? last('superseded')
+    if (deployed !== undefined) return deployed.revision
+    // Somebody's installation may serve although Helm gave up waiting for it.
+    for (const { revision } of entries.toReversed())
+      if ((await this.read(name, revision)).deployment === '') return revision
+    return 0
   }
 
   async read(name: string, revision: number): Promise<Revision> {

@@ -6,6 +6,7 @@ import { holdsData, isMarkedKept, preciousIn } from '../../../apps/edits.ts'
 import {
   idOf,
   isCrd,
+  isCustom,
   isHook,
   objectOf,
   type Rendered,
@@ -22,7 +23,7 @@ import { hasCode, MusterError } from '../../../errors/index.ts'
 import { writeMs } from './admin-api.ts'
 import { type Claims, claimsIn, protect } from './claims.ts'
 import { dryRun, type Trial } from './dry-run.ts'
-import { adoptedFile, HelmHistory, runningIn } from './helm-history.ts'
+import { adoptedFile, HelmHistory } from './helm-history.ts'
 import { mayRecreate, type PartsInit, type Plan, Planner } from './planner.ts'
 import { canHelmWait, untilReady } from './readiness.ts'
 
@@ -58,7 +59,7 @@ export class HelmParts implements Helm {
   async state(name: string): ReturnType<Helm['state']> {
     const entries = await this.#history.list(name)
     return {
-      revision: runningIn(entries),
+      revision: await this.#history.running(name),
       exists: (entries.at(-1)?.status ?? 'uninstalled') !== 'uninstalled',
     }
   }
@@ -96,18 +97,23 @@ export class HelmParts implements Helm {
     const trials: Trial[] = []
     for (const object of await this.#planner.objectsOf(name, revision))
       trials.push(await dryRun(api, object, { namespace: this.#namespace, part: name }))
-    // Such as a claim that has grown, or a CRD whose new version is in use.
+    // Such as a claim that has grown, or a CRD whose new version is in use. A custom resource may stand for data.
     const fixed = trials.filter(
-      ({ object, live, verdict }) =>
-        live &&
-        ['immutable', 'invalid'].includes(verdict) &&
-        !mayRecreate(object, claims.owners, this.#namespace),
+      (trial) =>
+        trial.live &&
+        ['immutable', 'invalid'].includes(trial.verdict) &&
+        (isCustom(trial.object) || !mayRecreate(trial, claims.owners, this.#namespace)),
     )
     if (fixed.length > 0) {
-      const objects = trials.map((each) => (fixed.includes(each) ? writable(each.live!) : each.object))
-      await this.#history.setManifest(name, revision, yamlOf(objects))
+      const objects = trials.map(async (each) =>
+        fixed.includes(each) ? this.#asItIs(name, each.live!) : each.object,
+      )
+      await this.#history.setManifest(name, revision, yamlOf(await Promise.all(objects)))
     }
-    await this.#makeWay(trials, claims)
+    await this.#makeWay(
+      trials.filter((each) => !fixed.includes(each)),
+      claims,
+    )
     const isServerSide = !trials.some(({ verdict }) => verdict === 'client-side' || verdict === 'lenient')
     await this.#unlessOutage(helm.rollback(name, revision, { isServerSide, skipsHooks: false }))
     return fixed.map(({ object, message }) => staysNote(object, message))
@@ -129,7 +135,11 @@ export class HelmParts implements Helm {
     if (plan.foreign.length > 0 && !this.#init.release.adopts) throw notAdopted(plan.foreign)
     await this.#applyOwn(plan.ownNamespace, false)
     const claims = await this.#protect(part.name)
-    if (part.recreates) await this.#makeWay(trials, claims)
+    if (part.recreates)
+      await this.#makeWay(
+        trials.filter(({ object }) => !plan.foreign.includes(object)),
+        claims,
+      )
     // Unlike an upgrade, an installation leaves what a failed one has made.
     if (isInstall) for (const object of plan.pruned) await api.delete(object, this.#namespace)
     const adopted = trials.flatMap(({ object, live }) =>
@@ -214,7 +224,7 @@ export class HelmParts implements Helm {
     const entries = await this.#history.list(name)
     const precious: Rendered[] = []
     const places = new Set([this.#namespace, ...namespaces])
-    for (const revision of new Set([runningIn(entries), entries.at(-1)?.revision ?? 0])) {
+    for (const revision of new Set([await this.#history.running(name), entries.at(-1)?.revision ?? 0])) {
       const objects = await this.#planner.objectsOf(name, revision)
       precious.push(...preciousIn(objects))
       for (const { namespace } of objects) places.add(namespace || this.#namespace)
@@ -224,11 +234,21 @@ export class HelmParts implements Helm {
     return claims
   }
 
+  /** As the newest revision describes it, if that applies. With the live object, Helm would own its defaults too. */
+  async #asItIs(name: string, live: Rendered): Promise<Rendered> {
+    const newest = await this.#planner.objectsOf(name, (await this.#history.list(name)).at(-1)!.revision)
+    const described = newest.find((each) => without([each], [live], this.#namespace).length === 0)
+    const trial =
+      described && (await dryRun(this.#init.api, described, { namespace: this.#namespace, part: name }))
+    return trial?.verdict === 'accepted' ? trial.object : writable(live)
+  }
+
   /** Deletes the objects that cannot be changed as wanted, and waits until they are gone. */
   async #makeWay(trials: readonly Trial[], { owners }: Claims): Promise<void> {
     const { api } = this.#init
-    for (const { object, verdict } of trials) {
-      if (verdict !== 'immutable' || !mayRecreate(object, owners, this.#namespace)) continue
+    for (const trial of trials) {
+      const { object, verdict } = trial
+      if (verdict !== 'immutable' || !mayRecreate(trial, owners, this.#namespace)) continue
       await api.delete(object, this.#namespace)
       await this.#until(
         `${titleOf(object)} is not deleted yet`,

@@ -1,5 +1,12 @@
 import { changedFields, changeOf, manualEditsIn } from '../../../apps/diff.ts'
-import { edited, holdsData, isMarkedKept, isOwnNamespace, preciousIn } from '../../../apps/edits.ts'
+import {
+  edited,
+  hasClaims,
+  holdsData,
+  isMarkedKept,
+  isOwnNamespace,
+  preciousIn,
+} from '../../../apps/edits.ts'
 import type { HelmProgram, Rendering } from '../../../apps/helm.ts'
 import {
   eventsOf,
@@ -21,7 +28,7 @@ import { sha256 } from '../../../system/sha256.ts'
 import type { AdminApi } from './admin-api.ts'
 import { claimsIn } from './claims.ts'
 import { dryRun, isOwnedBy, type Trial } from './dry-run.ts'
-import { deploymentAnnotation, HelmHistory, runningIn } from './helm-history.ts'
+import { deploymentAnnotation, HelmHistory } from './helm-history.ts'
 
 export interface PartsInit {
   readonly api: AdminApi
@@ -63,7 +70,7 @@ export class Planner {
     const { namespace } = release
     const { part } = request
     const entries = await this.#history.list(part.name)
-    const running = runningIn(entries)
+    const running = await this.#history.running(part.name)
     const last = entries.at(-1)?.status === 'uninstalled' ? undefined : entries.at(-1)
     const before = await this.objectsOf(part.name, running || (last?.revision ?? 0))
     const target = request.isRollback ? await this.#revisionWith(request) : undefined
@@ -76,7 +83,11 @@ export class Planner {
     const ownNamespace = rendering.objects.filter((each) => isOwnNamespace(each, namespace))
     const objects =
       target === undefined
-        ? edited(rendering.objects, { ...release, isTested: part.isTested })
+        ? without(
+            edited(rendering.objects, { ...release, isTested: part.isTested }),
+            running === 0 && last ? await this.#passwordsIn(rendering.objects) : [],
+            namespace,
+          )
         : rendering.objects
     const event = running === 0 ? '-install' : '-upgrade'
     const isRun = (hook: Rendered): boolean =>
@@ -91,26 +102,29 @@ export class Planner {
       isPreceded,
     )
     const { owners } = await claimsIn(api, [...new Set([namespace, ...this.#init.namespaces])])
-    if (target === undefined && !part.skipsValidation)
-      for (const trial of [...(request.isRollback ? [] : early), ...trials])
-        judge(trial, part, owners, namespace)
-    const wasServerSide = running > 0 && (await this.#history.read(part.name, running)).isServerSide
     const sent = trials.filter(({ object }) => !isHook(object))
+    const old = new Map(before.map((each) => [idOf(each, namespace), each]))
+    const foreign = sent
+      .filter(
+        ({ object, live }) =>
+          live && !old.has(idOf(object, namespace)) && !isOwnedBy(live, { namespace, part: part.name }),
+      )
+      .map(({ object }) => object)
+    // A rendering without the cluster may differ from the one that is applied.
+    const judged = [...(request.isRollback ? [] : early), ...('name' in rendering.chart ? trials : [])]
+    if (!part.skipsValidation)
+      for (const trial of judged)
+        judge(trial, part, !foreign.includes(trial.object) && mayRecreate(trial, owners, namespace))
+    const wasServerSide = running > 0 && (await this.#history.read(part.name, running)).isServerSide
     const dropped = await this.#dropped(
       without(before, [...objects, ...crds, ...ownNamespace], namespace),
       before,
       owners,
     )
-    const old = new Map(before.map((each) => [idOf(each, namespace), each]))
     const { annotations, dependencies: _, ...chart } = rendering.chart
     return {
       objects,
-      foreign: sent
-        .filter(
-          ({ object, live }) =>
-            live && !old.has(idOf(object, namespace)) && !isOwnedBy(live, { namespace, part: part.name }),
-        )
-        .map(({ object }) => object),
+      foreign,
       changes: [
         ...early.flatMap((each) => changeIn(each, undefined, true, namespace)),
         ...sent.flatMap((each) =>
@@ -141,7 +155,7 @@ export class Planner {
   async crdsOf({ part, values }: PartRequest): Promise<readonly Rendered[]> {
     const { helm } = this.#init
     if (part.skipsCrds || !(await helm.hasCrds(part))) return []
-    return (await helm.template(part, values, await this.kubeVersion())).crds
+    return helm.crds(part, values, await this.kubeVersion())
   }
 
   /** None for revision 0. */
@@ -174,8 +188,17 @@ export class Planner {
       const offline = helm
         .template(part, values, version, !isInstall)
         .catch(() => helm.template(part, values, version))
-      return { objects: (await offline).objects, chart: {} }
+      return { objects: await offline, chart: {} }
     }
+  }
+
+  /** The hooks that have made a Secret in a failed installation, with which a volume may be initialised already. */
+  async #passwordsIn(objects: readonly Rendered[]): Promise<readonly Rendered[]> {
+    const { api, release } = this.#init
+    const found: Rendered[] = []
+    for (const each of hasClaims(objects) ? objects : [])
+      if (each.kind === 'Secret' && isHook(each) && (await api.get(each, release.namespace))) found.push(each)
+    return found
   }
 
   async #try(objects: readonly Rendered[], part: string | undefined): Promise<Trial[]> {
@@ -214,8 +237,8 @@ export class Planner {
     return undefined
   }
 
-  #digestOf({ values }: PartRequest): string {
-    return sha256(`${this.#init.release.id}\n${values}`)
+  #digestOf({ values, secrets }: PartRequest): string {
+    return sha256(`${this.#init.release.id}\n${secrets}\n${values}`)
   }
 }
 
@@ -238,12 +261,7 @@ function unsure(trials: readonly Trial[], early: readonly Trial[], isPreceded: b
 }
 
 /** Throws ERR_APP_REFUSED if Helm would fail at this object. */
-function judge(
-  { object, verdict, message }: Trial,
-  part: AppPart,
-  owners: readonly Rendered[],
-  namespace: string,
-): void {
+function judge({ object, verdict, message }: Trial, part: AppPart, isReplaceable: boolean): void {
   const refuse = (advice: string): never => {
     throw refused(`Kubernetes refuses ${titleOf(object)}: ${message?.slice(0, 500)}. ${advice}`)
   }
@@ -254,13 +272,18 @@ function judge(
   if (verdict === 'lenient' && !part.isClientSide)
     refuse(`To drop such fields as Helm 3 did, ${set('server_side: false')}`)
   if (verdict !== 'immutable') return
-  if (!mayRecreate(object, owners, namespace))
-    refuse('muster does not recreate it, because that would delete data')
+  if (!isReplaceable) refuse('muster does not recreate it, because that could delete data')
   if (!part.recreates) refuse(`To delete it and create it anew, ${set('force: true')}`)
 }
 
-export function mayRecreate(object: Rendered, owners: readonly Rendered[], namespace: string): boolean {
-  return !holdsData(object) && without([object], owners, namespace).length > 0
+export function mayRecreate(
+  { object, live }: Trial,
+  owners: readonly Rendered[],
+  namespace: string,
+): boolean {
+  return (
+    !holdsData(object) && !(live && isMarkedKept(live)) && without([object], owners, namespace).length > 0
+  )
 }
 
 /** @param isExact whether the dry run has removed the fields that Helm set before, and sets no longer */

@@ -27,6 +27,15 @@ const imagesTaint = { key: 'muster/awaiting-images', effect: 'NoSchedule' }
 /** The replicas of one workload usually fail alike. */
 const faultsMax = 2
 
+interface Secret {
+  readonly metadata: { readonly managedFields?: readonly { readonly manager: string }[] }
+  readonly data?: Readonly<Record<string, string>>
+}
+
+function copyOf(secret: string): string {
+  return `${secret.slice(0, 230)}-before-muster`
+}
+
 function within(namespace: string | undefined, resource: string): string {
   return `/api/v1/namespaces/${namespace}/${resource}`
 }
@@ -62,6 +71,7 @@ export class KubeWorkloads implements Workloads {
         body: { metadata: { name: namespace } },
       })
     for (const [name, data] of Object.entries(secrets)) {
+      await this.#setAside(namespace, name, data)
       const type = 'tls.crt' in data && 'tls.key' in data ? 'kubernetes.io/tls' : 'Opaque'
       await this.#api.apply(within(namespace, `secrets/${encodeURIComponent(name)}`), {
         apiVersion: 'v1',
@@ -72,6 +82,26 @@ export class KubeWorkloads implements Workloads {
         data,
       })
     }
+  }
+
+  async restoreSecrets(namespace: string, names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      const copy = await this.#api.find<Secret>({ path: within(namespace, `secrets/${copyOf(name)}`) })
+      if (copy)
+        await this.#api.patch({ apiVersion: 'v1', kind: 'Secret', name, namespace }, '', {
+          data: copy.data ?? {},
+        })
+    }
+  }
+
+  /** Keeps a copy of a Secret that somebody else has made, before its values are replaced. */
+  async #setAside(namespace: string, name: string, next: AppSecrets[string]): Promise<void> {
+    const { metadata, data = {} } =
+      (await this.#api.find<Secret>({ path: within(namespace, `secrets/${encodeURIComponent(name)}`) })) ?? {}
+    const isOwn = metadata?.managedFields?.some(({ manager }) => manager === 'muster')
+    if (isOwn || Object.entries(data).every(([key, value]) => (next[key] ?? value) === value)) return
+    const copy = { apiVersion: 'v1', kind: 'Secret', metadata: { name: copyOf(name) }, data }
+    await this.#api.apply(within(namespace, `secrets/${copyOf(name)}`), copy)
   }
 
   async deleteSecrets(namespace: string, names: readonly string[]): Promise<void> {

@@ -161,13 +161,11 @@ export class Change {
       const helm = await this.#helm(release.id)
       const { revision } = await helm.state(name)
       const before = touched.find((each) => each.name === name)
+      const entry = before ?? { name, revision }
+      const isNew = !installed.includes(name) || entry.revision === 0
+      const marked = isTakenOver && isNew ? { ...entry, isTakenOver } : entry
       await this.#save({
-        touched: before
-          ? touched
-          : [
-              ...touched,
-              { name, revision, ...(isTakenOver && !installed.includes(name) && { isTakenOver }) },
-            ],
+        touched: before ? touched.map((each) => (each === before ? marked : each)) : [...touched, marked],
         installed: [...new Set([...installed, name])],
         lastApplied: release.id,
         message: `Waiting for Helm to ${revision === 0 ? 'install' : 'upgrade'} ${name}.`,
@@ -227,7 +225,15 @@ export class Change {
     const dropped = installed.filter((name) => !kept.includes(name))
     await workloads.deleteSecrets(namespace, await droppedSecrets(this.#record))
     if (dropped.length === 0) return this.#finish({ installed: kept, leftover: '' })
-    for (const name of dropped.toReversed()) await (await this.#anyHelm()).uninstall(name)
+    for (const name of dropped.toReversed()) {
+      const taken = this.#record.isRollback
+        ? [...this.#record.touched, ...(this.#record.takenOver ?? [])].find(
+            (each) => each.name === name && each.isTakenOver,
+          )
+        : undefined
+      const helm = await this.#anyHelm()
+      await (taken ? helm.rollback(name, taken.revision) : helm.uninstall(name))
+    }
     // A dropped part may have had a Secret of the same name.
     if (wanted?.secrets) await workloads.writeSecrets(namespace, await secretsOf(this.#record, wanted))
     const { claims, hasOwners } = await workloads.claims(namespaces)
@@ -260,6 +266,7 @@ export class Change {
     return this.#progress.succeed({
       ...change,
       notes: [...(change.notes ?? notes), ...ways],
+      ...(!sameData(wanted, running) && { takenOver: touched.filter(({ isTakenOver }) => isTakenOver) }),
       touched: [],
       isIrreversible: false,
       running: wanted,
@@ -270,7 +277,12 @@ export class Change {
   async #rollBack(): Promise<void> {
     const { workloads, time } = this.#init
     const { namespace, wanted, running, touched, installed, message, lastApplied } = this.#record
-    await workloads.writeSecrets(namespace, await secretsOf(this.#record, running))
+    const [tried, secrets] = [await secretsOf(this.#record, wanted), await secretsOf(this.#record, running)]
+    await workloads.writeSecrets(namespace, secrets)
+    await workloads.restoreSecrets(
+      namespace,
+      Object.keys(tried).filter((name) => !Object.hasOwn(secrets, name)),
+    )
     const added = touched.filter(({ revision, isTakenOver }) => revision === 0 || isTakenOver)
     // A first installation stays to be inspected. A server of 0.4.0 has not recorded what a part has adopted.
     const isSpared = running === null || (await this.#releaseOf(wanted))?.adopts !== false

@@ -54,8 +54,8 @@ export async function scrubberOf(record: AppRecord): Promise<(text: string) => s
   return (text) => all.reduce<string>(withoutSecrets, text)
 }
 
-export function requestOf(part: AppPart, { values }: Deployment, isRollback: boolean): PartRequest {
-  return { part, values: values[part.name] ?? '', isRollback }
+export function requestOf(part: AppPart, { values, secrets }: Deployment, isRollback: boolean): PartRequest {
+  return { part, values: values[part.name] ?? '', secrets, isRollback }
 }
 
 /** The site's Secrets that the wanted version drops. A rollback drops none: its version may have had one from elsewhere. */
