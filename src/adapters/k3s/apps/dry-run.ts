@@ -3,7 +3,7 @@ import { fieldsOf, itemsOf } from '../../../core/model/json.ts'
 import type { KubeAnswer, KubeRequest } from '../kube-api.ts'
 import { type AdminApi, messageIn, writeMs } from './admin-api.ts'
 
-/** Stands in for a namespace that does not exist yet, and for that of a hook, which is made anew. */
+/** Stands in for a namespace that does not exist yet, and for that of a hook, which is made again. */
 const emptyNamespace = 'kube-public'
 
 /** What the API says to an object, without storing it. */

@@ -273,7 +273,7 @@ function judge({ object, verdict, message }: Trial, part: AppPart, isReplaceable
     refuse(`To drop such fields as Helm 3 did, ${set('server_side: false')}`)
   if (verdict !== 'immutable') return
   if (!isReplaceable) refuse('muster does not recreate it, because that could delete data')
-  if (!part.recreates) refuse(`To delete it and create it anew, ${set('force: true')}`)
+  if (!part.recreates) refuse(`To delete it and create it again, ${set('force: true')}`)
 }
 
 export function mayRecreate(
@@ -302,7 +302,7 @@ function changeIn(
   const removed =
     old && !(isExact && result) ? changedFields(old, object).filter((line) => !named.has(pathOf(line))) : []
   const lines = [
-    ...(verdict === 'immutable' ? ['it is deleted and created anew'] : []),
+    ...(verdict === 'immutable' ? ['it is deleted and created again'] : []),
     ...new Set([...set, ...removed]),
     ...(result ? manualEditsIn(result).map((path) => `${path}: stays as it was edited with kubectl`) : []),
   ]
