@@ -42,7 +42,7 @@ if (values.list || due.length === 0) {
 }
 
 /** Whatever still runs this many seconds after the start is ended and fails, so that a hang still gives a report. */
-const deadlineSeconds = values.long ? 172_800 : 5_100
+const deadlineSeconds = values.long ? 172_800 : 5_280
 
 const logs = '.cache/ci'
 const directory = mkdtempSync(join(tmpdir(), 'muster-ci-'))

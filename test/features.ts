@@ -56,7 +56,7 @@ export const features: Readonly<Record<string, Step>> = {
   IPv6: lab('dual-stack', 'on a link with IPv6 only'),
   'client library': lab('client', 'operates a cluster'),
   'lab without root': lab('rootless', 'of an ordinary user'),
-  'installation, upgrade and fallback': ['test/vm/life.vm.ts', 'from the ISO to a bad image'],
+  installation: ['test/vm/life.vm.ts', 'installs itself from the ISO'],
   firewall: ['test/adapters/k3s/firewall-rules.system.ts', 'are closed by default'],
   'port mapping': ['test/lab/port-mapping.system.ts', 'opens, renews and closes ports'],
   'public DHT': ['test/lab/public-dht.system.ts', 'finds the own network'],

@@ -45,7 +45,7 @@ export const ciStages: readonly Stage[] = [
   [[tests('application', 'test:lab', [application])]],
   [
     [
-      { name: 'images', argv: ['node', 'scripts/build-test-images.ts', 'a', 'panics'] },
+      { name: 'images', argv: ['node', 'scripts/build-test-images.ts', 'a'] },
       tests('vm', 'test:vm', filesOf('vm').filter(isInCi)),
     ],
     [

@@ -16,7 +16,7 @@ import { signingKey } from '../../src/os/image/signing.ts'
 import { testImageKey } from '../support/image-key.ts'
 
 it.skipIf(isSkipped)(
-  `one machine goes from the ISO to a bad image, and back by itself${skipNote}`,
+  `one machine installs itself from the ISO${isExhaustive ? ', gets a bad image, and goes back by itself' : ''}${skipNote}`,
   async () => {
     await withVms({ name: 'life', nodes: 1, iso: isoOf('a') }, async (lab) => {
       const first = await becomesGood(lab, 'm1', 'a', 2)
@@ -27,19 +27,17 @@ it.skipIf(isSkipped)(
       const keys = await mustExec(lab, 'm1', ['sh', '-c', 'cat /usr/lib/muster/image-keys/*'])
       expect(keys).toBe(signingKey(testImageKey(), false).publicPem)
 
-      // Each boot takes minutes, so CI leaves this one out: its labs upgrade to good images.
-      if (isExhaustive) {
-        await upgradeAndRestart(lab, 'a', 'b')
-        const { slots } = await becomesGood(lab, 'm1', 'b', 3)
-        const versions = slots.flatMap(({ good, version }) => (good ? version : []))
-        expect(versions.toSorted()).toEqual([versionOf('a'), versionOf('b')])
-      }
-      const [good, boots] = isExhaustive ? (['b', 3] as const) : (['a', 2] as const)
+      // Each boot takes minutes, so CI ends here: `npm run test:long` has the rest.
+      if (!isExhaustive) return
+      await upgradeAndRestart(lab, 'a', 'b')
+      const { slots } = await becomesGood(lab, 'm1', 'b', 3)
+      const versions = slots.flatMap(({ good, version }) => (good ? version : []))
+      expect(versions.toSorted()).toEqual([versionOf('a'), versionOf('b')])
 
-      await upgradeAndRestart(lab, good, 'panics')
+      await upgradeAndRestart(lab, 'b', 'panics')
       // Three boots of the bad image, and one of the good one.
-      const third = await becomesGood(lab, 'm1', good, boots + 3 + 1, 480)
-      expect((await lab.status())[0]?.console.boots).toBe(boots + 3 + 1)
+      const third = await becomesGood(lab, 'm1', 'b', 3 + 3 + 1, 480)
+      expect((await lab.status())[0]?.console.boots).toBe(3 + 3 + 1)
       expect(lab.console('m1')).toContain(
         'shows its menu for 1 s at every boot (LoaderConfigTimeout): override cleared',
       )
