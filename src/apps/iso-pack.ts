@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { makeDirectory, readPart } from '../system/files.ts'
-import { type PackContent, streamPack, writeStream } from './pack.ts'
+import { openPack, type PackContent, streamPack, writeStream } from './pack.ts'
 import { appPaths } from './places.ts'
 import { unusable } from './release.ts'
 
@@ -23,22 +23,38 @@ export async function appendToIso(iso: string, content: PackContent, signal?: Ab
   await head.sync()
 }
 
-/** If this ISO or device has applications, returns what copies them to where the agent below a root finds them. */
-export async function appsOnMedia(device: string): Promise<((root: string) => Promise<void>) | undefined> {
-  const field = await readPart(device, pointer.offset, pointer.bytes).catch(() => '')
+/** A part of a file or a device. */
+export interface PackPlace {
+  readonly path: string
+  readonly offset: number
+  readonly bytes: number
+}
+
+/** Undefined if this ISO or device has no applications. */
+export async function appsOnMedia(path: string): Promise<PackPlace | undefined> {
+  const field = await readPart(path, pointer.offset, pointer.bytes).catch(() => '')
   const [offset, bytes] = /^muster apps (\d+) (\d+) /.exec(field.toString())?.slice(1).map(Number) ?? []
-  if (offset === undefined || bytes === undefined) return undefined
-  async function* stream(from: number, to: number): AsyncGenerator<Uint8Array> {
-    for (let at = from; at < to;) {
-      const part = await readPart(device, at, Math.min(copyBytes, to - at))
-      if (part.length === 0) throw unusable('the applications on the install media', 'they are truncated')
-      at += part.length
-      yield part
-    }
+  return offset === undefined || bytes === undefined ? undefined : { path, offset, bytes }
+}
+
+export async function* readPack({ path, offset, bytes }: PackPlace): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < bytes;) {
+    const part = await readPart(path, offset + at, Math.min(copyBytes, bytes - at))
+    if (part.length === 0) throw unusable('the applications on the install media', 'they are truncated')
+    at += part.length
+    yield part
   }
-  return async (root) => {
-    const path = join(root, appPaths.media)
-    await makeDirectory(dirname(path))
-    await writeStream(path, stream(offset, offset + bytes), 0o600)
-  }
+}
+
+/** Puts them where the agent below a root finds them. */
+export async function copyApps(place: PackPlace, root: string): Promise<void> {
+  const path = join(root, appPaths.media)
+  await makeDirectory(dirname(path))
+  await writeStream(path, readPack(place), 0o600)
+}
+
+/** Whether all their requests are for this site. Throws ERR_APP_RELEASE. */
+export async function areAppsFor(networkId: string, { path, offset, bytes }: PackPlace): Promise<boolean> {
+  const { head } = await openPack(path, [{ bytes, read: (at, count) => readPart(path, offset + at, count) }])
+  return head.apps.every((each) => each.kind !== 'request' || each.request.networkId === networkId)
 }

@@ -22,7 +22,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { releaseKey, writeRelease } from '../../simulations/sequences/site/apps.ts'
 import { Containerd } from '../../src/adapters/k3s/apps/containerd.ts'
 import { chartOf } from '../../src/apps/chart.ts'
-import { appendToIso, appsOnMedia } from '../../src/apps/iso-pack.ts'
+import { appendToIso, appsOnMedia, copyApps } from '../../src/apps/iso-pack.ts'
 import { parseObjects } from '../../src/apps/objects.ts'
 import { packOf } from '../../src/apps/pack.ts'
 import { appPaths } from '../../src/apps/places.ts'
@@ -322,7 +322,8 @@ it("puts an ISO's applications on a new data partition", async () => {
   await appendToIso(`${root}/iso`, await packOf(delivery.release, delivery.read))
   await using disk = closing(await createInstaller().openDisk(`${root}/disk`, 'claim'))
   const region = { offset: 2 ** 20, bytes: 2 ** 24 }
-  await disk.makeFileSystem(region, { type: 'ext4', label: 'data', fill: await appsOnMedia(`${root}/iso`) })
+  const apps = await appsOnMedia(`${root}/iso`)
+  await disk.makeFileSystem(region, { type: 'ext4', label: 'data', fill: (into) => copyApps(apps!, into) })
   expect(await disk.readTextFile(region, appPaths.media.slice(1))).toBe(
     readFileSync(`${root}/small.app`, 'utf8'),
   )

@@ -1,9 +1,12 @@
 // Proves that a node installs empty machines by PXE and by UEFI HTTP boot, with real firmware, and only inside a window.
-import { readFileSync, statSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { copyFileSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
+import { appendToIso } from '../../src/apps/iso-pack.ts'
 import { machineMac } from '../../src/lab/vm/addresses.ts'
 import { addMachine } from '../../src/lab/vm/up.ts'
+import { sha256 } from '../../src/system/sha256.ts'
 import { watchConsole } from './support/console.ts'
 import { isoOf } from './support/images.ts'
 import { installFromHere } from './support/installed-lab.ts'
@@ -85,5 +88,25 @@ muster ${command} --key /run/operator.key`,
       /Waiting for 1 machine[^]*ignored +it is already installed/,
     )
     expect(await shell(lab, 'm1', 'muster netboot close; ss -lntu')).not.toMatch(/:(67|69|4011|4712) /)
+  })
+
+  it("serves an ISO, whose applications reach the new machine's installer", async () => {
+    const [iso, layer] = [join(lab.state.directory, 'apps.iso'), randomBytes(2_000_000)]
+    copyFileSync(lab.state.iso, iso)
+    const chunks = [{ id: sha256(layer), bytes: layer.length }]
+    await appendToIso(iso, { head: { apps: [], image: null }, chunks, read: async () => layer })
+    await lab.insert('m1', iso, 'stick')
+    await shell(
+      lab,
+      'm1',
+      `until stick=$(blkid -t TYPE=iso9660 -o device | head -n 1 | tr -d 0-9 | grep .); do sleep 1; done
+      cp "$stick" /var/lib/rancher/apps.iso
+      systemd-run -u serving muster netboot /var/lib/rancher/apps.iso --machines 1
+      until journalctl -u serving | grep -E 'Waiting for|Failed with'; do sleep 1; done`,
+    )
+    const installing = await powerOn('m4', 'PXE')
+    const log = await installing(/muster install: (done|.*ERR_)|this boot has failed/, 400)
+    expect(log).toMatch(/copying the applications[^]*muster install: done/)
+    expect(log).not.toContain('the applications were not')
   })
 })

@@ -1,7 +1,9 @@
 import { netbootLimits } from '../../api/netboot-limits.ts'
 import type { NetbootResource, NetbootTerms } from '../../api/netboot-resources.ts'
+import type { PackPlace } from '../../apps/iso-pack.ts'
 import type { NetbootOptions } from '../../client/types.ts'
 import { counted, formatAge } from '../../core/status/phrases.ts'
+import { errorText } from '../../errors/index.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf, rootOf } from '../agent-access.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
@@ -118,10 +120,18 @@ valid until an hour after the window. An installed machine is never installed ag
     summary: 'Print the configuration that a boot server has for this machine',
     description: 'Run by the initrd during a network boot.',
     positionals: [{ name: 'URL' }, { name: 'MACS' }],
+    flags: { apps: { type: 'string', value: 'FILE', summary: 'also write its applications to this file' } },
     examples: ['muster machine fetch-config http://192.0.2.7:4712 52:54:00:12:34:56'],
-    run: async ({ words: [url = '', macs = ''], terminal }) => {
+    run: async ({ words: [url = '', macs = ''], flags, terminal }) => {
       const { fetchConfig } = await import('../../os/netboot/sealed-config.ts')
-      terminal.stdout.write(await fetchConfig(url, macs))
+      const { config, saveApps } = await fetchConfig(url, macs)
+      terminal.stdout.write(config)
+      const path = flags.text('apps')
+      // The machine has taken its place, and may still get them from another node.
+      if (path !== undefined)
+        await saveApps(path).catch((error: unknown) =>
+          terminal.stderr.write(`warning: the applications were not downloaded: ${errorText(error)}\n`),
+        )
     },
   },
 ]
@@ -154,10 +164,11 @@ async function serveIso(invocation: Invocation): Promise<void> {
   const lan = openLan(flags.text('interface') ?? '')
   const { version, architecture } = image.manifest
   const say = (text: string): void => void terminal.stderr.write(`${text}\n`)
+  const apps = await appsToServe(iso, config, say)
   const onListening = (): void => {
     say(dhcpLines(lan.address, architecture))
     say(
-      `Serving version ${version} for ${architecture} on ${lan.name} (${lan.address}) for ${formatAge(terms.seconds * 1_000)}.`,
+      `Serving version ${version} for ${architecture}${apps ? ', with its applications,' : ''} on ${lan.name} (${lan.address}) for ${formatAge(terms.seconds * 1_000)}.`,
     )
     say(`Waiting for ${audience(terms)} to boot from the network. Press Ctrl+C to stop.`)
   }
@@ -166,6 +177,7 @@ async function serveIso(invocation: Invocation): Promise<void> {
       lan,
       image,
       config,
+      apps,
       terms,
       barred: [],
       onListening,
@@ -174,6 +186,23 @@ async function serveIso(invocation: Invocation): Promise<void> {
     signal,
   )
   say(`The window is closed: ${reason}.`)
+}
+
+/** They come with the key to their site's secrets, which the machines of another site must not get. */
+async function appsToServe(
+  iso: string,
+  config: string,
+  say: (line: string) => void,
+): Promise<PackPlace | undefined> {
+  const { appsOnMedia, areAppsFor } = await import('../../apps/iso-pack.ts')
+  const apps = await appsOnMedia(iso)
+  if (apps === undefined) return undefined
+  const { networkIdOf } = await import('../../client/apps/delivery.ts')
+  const { parseFolderConfig } = await import('../../client/folder/tokens.ts')
+  const token = parseFolderConfig('site.yaml', config)?.token
+  if (await areAppsFor(token === undefined ? '' : networkIdOf(token), apps)) return apps
+  say(`warning: the applications of ${iso} are for another site than this configuration, and are not served`)
+  return undefined
 }
 
 function audience({ machines, macs }: NetbootTerms): string {

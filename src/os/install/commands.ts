@@ -1,4 +1,4 @@
-import { chmod, open, readdir, readFile } from 'node:fs/promises'
+import { chmod, open, readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { handOverEtcdLead } from '../wiring/etcd-leader.ts'
 import type { InstallerComponents } from '../ports.ts'
@@ -16,7 +16,7 @@ import type { BootFacts, SlotStatus } from '../model/slots.ts'
 import { slotStatuses } from '../model/slots.ts'
 import { MusterError, usage } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
-import { exists, isFile, readIfThere } from '../../system/files.ts'
+import { exists, isFile, readIfThere, unlessMissing } from '../../system/files.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import type { ResetLevel } from '../model/reset-level.ts'
 import { rollback } from './boot-records.ts'
@@ -41,7 +41,7 @@ import type { OnProgress } from './steps.ts'
 import type { UpgradeResult } from './upgrade-image.ts'
 import { upgradeImage } from './upgrade-image.ts'
 import { withRegistries } from './with-registries.ts'
-import { appsOnMedia } from '../../apps/iso-pack.ts'
+import { appsOnMedia, copyApps, type PackPlace } from '../../apps/iso-pack.ts'
 import { fieldsOf, parseJson, textOf } from '../../core/model/json.ts'
 
 // Functions that the command line calls to install, upgrade, roll back and reset this machine.
@@ -164,7 +164,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
   return { ...outcome, afterwards }
 }
 
-/** Copies the applications of the ISO. Without them, the machine still joins, and may get them from another node. */
+/** Copies the applications of the ISO or the boot server. Without them, the machine still joins, and may get them from another node. */
 async function appsToInstall(
   root: string,
   source: string | undefined,
@@ -173,14 +173,20 @@ async function appsToInstall(
   const { mode, disk } = fieldsOf(parseJson((await readIfThere(join(root, systemPaths.boot))) ?? ''))
   const iso =
     /^file:(.+)$/s.exec(source ?? '')?.[1] ?? (mode === 'live' && textOf(disk) && join(root, String(disk)))
-  const copy = iso ? await appsOnMedia(iso) : undefined
+  const place = iso ? await appsOnMedia(iso) : await downloadedApps(root)
   return (
-    copy &&
+    place &&
     ((directory) =>
-      copy(directory).catch((error: unknown) =>
+      copyApps(place, directory).catch((error: unknown) =>
         say(`warning: the applications were not copied: ${(error as Error).message}`),
       ))
   )
+}
+
+async function downloadedApps(root: string): Promise<PackPlace | undefined> {
+  const path = join(root, systemPaths.netbootApps)
+  const bytes = (await unlessMissing(stat(path)))?.size
+  return bytes ? { path, offset: 0, bytes } : undefined
 }
 
 /** With a configuration source missing, the machine could permanently join the wrong network or wipe the wrong disk. */

@@ -114,6 +114,8 @@ export const systemPaths = {
   airgap: '/usr/lib/muster/airgap',
   /** Exists in a live system that booted from the network. Holds `named` if the operator named this machine. */
   netboot: '/run/muster/netboot',
+  /** The applications from the boot server. Empty if it has none. */
+  netbootApps: '/run/muster/medium/apps.pack',
   /** Exists while muster-data-disks.service has a disk to wait for. */
   dataDisksAwaited: '/run/muster/data-disks-awaited',
   /** Lock for changes of data disks and their records. */

@@ -1,7 +1,9 @@
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { pipeline } from 'node:stream/promises'
 import type { NetbootMachine, NetbootTerms } from '../../api/netboot-resources.ts'
+import { type PackPlace, readPack } from '../../apps/iso-pack.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
 import { isCode } from '../../system/files.ts'
 import { netbootFile } from '../model/layout.ts'
@@ -9,7 +11,7 @@ import type { BootImage } from './boot-image.ts'
 import { netbootPort } from './dhcp-lines.ts'
 import type { Lan } from './lan.ts'
 import { bootReply, readBootRequest } from './proxy-dhcp.ts'
-import { configRoute, sealConfig } from './sealed-config.ts'
+import { appsRoute, configRoute, sealApps, sealConfig } from './sealed-config.ts'
 import { respondWith } from './send-file.ts'
 import { dataPacket, notFoundPacket, readRequest, sendFile } from './tftp.ts'
 import { BootWindow, readMacs } from './window.ts'
@@ -18,12 +20,13 @@ import { BootWindow, readMacs } from './window.ts'
 //
 //   firmware   asks by DHCP what to boot, and loads netboot.efi by TFTP or HTTP
 //   initrd     asks the link for this server, and says whether the machine is installed; downloads the image
-//   image      fetches the configuration, which takes one place of the window
+//   image      fetches the configuration, which takes one place of the window, and then the applications
 
 export interface BootServerInit {
   readonly lan: Lan
   readonly image: BootImage
   readonly config: string
+  readonly apps?: PackPlace | undefined
   readonly terms: NetbootTerms
   /** Addresses that get no configuration. Requests of pods come from those of their nodes. */
   readonly barred: readonly string[]
@@ -35,22 +38,25 @@ const ports = { dhcp: 67, dhcpClient: 68, tftp: 69, pxe: 4_011 }
 /** Of TFTP, and of HTTP. */
 const transfersMax = 128
 const idleMsMax = 120_000
-/** The last machine may have to ask for its configuration again. */
+/** The last machine may have to ask for its configuration or the applications again. */
 const lingerMs = 10_000
 
 /** Serves until the window closes or the signal aborts, and returns why it ended. Throws ERR_NETBOOT. */
 export async function serveBoot(init: BootServerInit, signal: AbortSignal): Promise<string> {
   const { promise: ended, resolve: end } = Promise.withResolvers<string>()
   const timers: NodeJS.Timeout[] = []
-  const endAfter = (ms: number, reason: string): void => void timers.push(setTimeout(end, ms, reason))
+  const linger = (): void =>
+    void timers.push(
+      setTimeout(() => (server.isSendingApps() ? linger() : end('all its machines were served')), lingerMs),
+    )
   const window = new BootWindow(init.terms, (machine) => {
     init.onMachine(machine)
-    if (machine.state === 'served' && window.isFull) endAfter(lingerMs, 'all its machines were served')
+    if (machine.state === 'served' && window.isFull) linger()
   })
   const server = new BootServer(init, window)
   try {
     await server.listen()
-    endAfter(init.terms.seconds * 1_000, 'its time is over')
+    timers.push(setTimeout(end, init.terms.seconds * 1_000, 'its time is over'))
     init.onListening()
     signal.addEventListener('abort', () => end('it was stopped'))
     return signal.aborted ? 'it was stopped' : await ended
@@ -70,6 +76,7 @@ class BootServer {
   readonly #sockets = new Set<Socket>()
   /** By the client's address. Each has one at a time. */
   readonly #transfers = new Map<string, { readonly port: number; readonly socket: Socket }>()
+  readonly #apps = { running: 0, endedAt: Number.NEGATIVE_INFINITY }
 
   constructor(init: BootServerInit, window: BootWindow) {
     this.#init = init
@@ -99,6 +106,11 @@ class BootServer {
     })
     await this.#bind(ports.tftp, address, this.#onTftp)
     await this.#bind(netbootPort, '0.0.0.0', this.#onSearch)
+  }
+
+  /** Also shortly afterwards, since a machine whose download has failed asks again. */
+  isSendingApps(): boolean {
+    return this.#apps.running > 0 || performance.now() - this.#apps.endedAt < lingerMs / 2
   }
 
   close(): void {
@@ -168,6 +180,8 @@ class BootServer {
     const file = files.get(pathname.slice(1))
     if (request.method === 'POST' && pathname === configRoute)
       return this.#sendConfig(searchParams, address, response)
+    if (request.method === 'POST' && pathname === appsRoute)
+      return this.#sendApps(searchParams.get('recipient') ?? '', address, response)
     if (file !== undefined) return respondWith(response, file, 'application/octet-stream')
     if (pathname !== `/${netbootFile}` || !this.#mayBoot(address)) return void response.writeHead(404).end()
     await respondWith(response, installer, 'application/efi')
@@ -185,6 +199,20 @@ class BootServer {
     if (actual !== undefined && !macs.includes(actual)) return refuse(403, `the request came from ${actual}`)
     const refusal = this.#window.claim(macs, recipient, address)
     return refusal === undefined ? void response.end(sealed) : refuse(403, refusal)
+  }
+
+  async #sendApps(recipient: string, address: string, response: ServerResponse): Promise<void> {
+    const { apps } = this.#init
+    if (apps === undefined) return void response.writeHead(404).end()
+    if (!this.#window.hasServed(recipient, address))
+      return void response.writeHead(403).end('it has not got the configuration')
+    this.#apps.running++
+    try {
+      await pipeline(await sealApps(readPack(apps), recipient), response)
+    } finally {
+      this.#apps.running--
+      this.#apps.endedAt = performance.now()
+    }
   }
 
   /** For firmware that the network's own DHCP server has sent here. */

@@ -14,8 +14,8 @@ export class BootWindow {
   readonly #boots = new Map<string, number>()
   /** Why these addresses are no longer answered. */
   readonly #finished = new Map<string, string>()
-  /** The public keys to which the configuration was encrypted. */
-  readonly #recipients = new Set<string>()
+  /** The public keys to which the configuration was encrypted, and the addresses that got it. */
+  readonly #recipients = new Map<string, string>()
 
   constructor(terms: Pick<NetbootTerms, 'machines' | 'macs'>, onChange: (machine: NetbootMachine) => void) {
     this.#terms = terms
@@ -67,10 +67,14 @@ export class BootWindow {
       this.report(this.#nameOf(macs), 'ignored', refusal)
       return refusal
     }
-    this.#recipients.add(recipient)
+    this.#recipients.set(recipient, address)
     for (const mac of macs) this.#finished.set(mac, 'it has already got the configuration')
     this.report(this.#nameOf(macs), 'served', `got the configuration at ${address}`)
     return undefined
+  }
+
+  hasServed(recipient: string, address: string): boolean {
+    return this.#recipients.get(recipient) === address
   }
 
   /** Reports news about a machine. That it was served stays its last word. */

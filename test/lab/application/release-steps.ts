@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { appsOnMedia } from '../../../src/apps/iso-pack.ts'
+import { appsOnMedia, copyApps } from '../../../src/apps/iso-pack.ts'
 import { isFinal } from '../../../src/apps/record.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import type { LabHost } from '../../../src/lab/state.ts'
@@ -28,8 +28,8 @@ import {
 
 /** Does to these hosts' disks what the installer does with the ISO's applications. */
 export async function copyFromIso(lab: Lab, hosts: readonly LabHost[]): Promise<void> {
-  const copy = await appsOnMedia(join(folderOf(lab), 'out/muster.iso'))
-  for (const { root } of hosts) await copy!(root)
+  const apps = await appsOnMedia(join(folderOf(lab), 'out/muster.iso'))
+  for (const { root } of hosts) await copyApps(apps!, root)
 }
 
 /** No command reaches the site. */

@@ -1,10 +1,16 @@
 // Runs `muster netboot ISO` in a network of its own, against the clients that the initrd uses.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { appendToIso } from '../../../src/apps/iso-pack.ts'
+import { headerOf } from '../../../src/apps/pack.ts'
+import { networkIdOf } from '../../../src/client/apps/delivery.ts'
+import { newNetwork } from '../../../src/client/operator.ts'
 import { openLan } from '../../../src/os/netboot/lan.ts'
+import { sha256 } from '../../../src/system/sha256.ts'
 import { imageToolsLacking } from '../../support/image-tools.ts'
 import { canNetns, createNetLab, type NetLab } from '../../support/netns.ts'
 import { skipNote } from '../../support/skip-note.ts'
@@ -15,7 +21,24 @@ import { smallIso } from './small-iso.ts'
 const hasClients = ['busybox', 'curl'].every((name) => spawnSync('which', [name]).status === 0)
 const lacking = canNetns && hasClients ? imageToolsLacking : 'needs root, busybox and curl'
 const main = new URL('../../../src/cli/main.ts', import.meta.url).pathname
-const config = 'muster: {token: a-secret-of-the-site}'
+const { token } = newNetwork({ name: 'shop' })
+const config = `muster: {token: ${token}}`
+const layer = randomBytes(1_000_001)
+const request = {
+  networkId: networkIdOf(token),
+  name: 'shop',
+  serial: 0,
+  backsUp: true,
+  action: { kind: 'remove' },
+} as const
+const apps = {
+  head: {
+    apps: [{ kind: 'request', request, signer: 'a'.repeat(64), signature: 'a'.repeat(128) }],
+    image: null,
+  },
+  chunks: [{ id: sha256(layer), bytes: layer.length }],
+  read: async () => layer,
+} as const
 const url = 'http://10.9.0.1:4712'
 const macOf = (host: number) => `02:00:00:00:00:0${host}`
 
@@ -33,6 +56,7 @@ describe.skipIf(lacking !== '')(`muster netboot ISO${skipNote(lacking)}`, () => 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'muster-netboot-'))
     media = smallIso(directory, config, 9_000_001)
+    await appendToIso(media.iso, apps)
     lab = await createNetLab(
       'boot',
       [1, 2, 3, 4].map((n) => ({ ipv4: `10.9.0.${n}/24`, defaultRoute: n > 1 })),
@@ -59,7 +83,7 @@ describe.skipIf(lacking !== '')(`muster netboot ISO${skipNote(lacking)}`, () => 
   const tftp = (host: number, file: string, ...server: string[]) =>
     on(host, 'busybox', 'tftp', '-g', '-r', file, '-l', '-', ...server)
   const fetchConfig = (host: number, mac = macOf(host)) =>
-    on(host, process.execPath, main, 'machine', 'fetch-config', url, mac)
+    on(host, process.execPath, main, 'machine', 'fetch-config', url, mac, `--apps=${directory}/apps`)
   const isFile = (text: string, name: string) =>
     text === readFileSync(join(directory, 'muster', name), 'latin1')
 
@@ -90,11 +114,25 @@ describe.skipIf(lacking !== '')(`muster netboot ISO${skipNote(lacking)}`, () => 
     }
     expect(fetchConfig(3)).toContain('not named with --mac')
     expect(fetchConfig(3, macOf(1))).toContain(`came from ${macOf(3)}`)
+    expect(on(1, 'curl', '--noproxy', '*', '-siXPOST', `${url}/apps?recipient=age1`)).toContain('403')
     expect(fetchConfig(1)).toBe(config)
+    expect(sha256(readFileSync(join(directory, 'apps')))).toBe(sha256(Buffer.concat([headerOf(apps), layer])))
     expect(fetchConfig(1)).toContain('already got the configuration')
 
     tftp(2, `${media.imageId}/installed/${macOf(2)}`, '224.0.0.1', '4712')
     for (const host of [1, 2, 3]) expect(tftp(host, 'netboot.efi', '10.9.0.1')).toContain('no such file')
+    await server.kill()
+  })
+
+  it("keeps the applications from another site's machines", async () => {
+    const other = newNetwork({ name: 'other' }).token
+    writeFileSync(join(directory, 'other.yaml'), `#cloud-config\nmuster: {token: ${other}}`)
+    const server = await serve('--config', join(directory, 'other.yaml'))
+    expect(server.stderr).toContain('are for another site')
+    expect([fetchConfig(1), readFileSync(join(directory, 'apps')).length]).toEqual([
+      expect.stringContaining(other),
+      0,
+    ])
     await server.kill()
   })
 

@@ -61,10 +61,12 @@ open_network() {
   device=$(losetup -f) && losetup -r "$device" "$state/medium/muster/root.img" && verify "$device"
 }
 
-# Needs the verified image, whose muster decrypts the configuration. networkd then finds the cards as they were.
+# Needs the verified image, whose muster decrypts the configuration and the applications. networkd then finds the cards as they were.
 fetch_config() {
-  chroot "$top" /usr/bin/muster machine fetch-config "$server" "${macs%,}" >"$state/medium/muster/config.yaml" 2>/run/download.log ||
+  chroot "$top" /usr/bin/muster machine fetch-config --apps /proc/self/fd/3 "$server" "${macs%,}" \
+    3>"$state/medium/apps.pack" >"$state/medium/muster/config.yaml" 2>/run/download.log ||
     fail "$(head -n 1 /run/download.log)"
+  [ ! -s /run/download.log ] || warn "$(head -n 1 /run/download.log)"
   for card in $(cards); do
     busybox ip address flush dev "$card"
     busybox ip link set "$card" down
