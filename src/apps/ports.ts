@@ -31,15 +31,22 @@ export interface Health {
   readonly blocker?: string | undefined
 }
 
+/** The Secrets that a site folder gives an application. */
+export interface SiteSecrets {
+  has(namespace: string, name: string): Promise<boolean>
+  /** Changes nothing. Throws ERR_APP_REFUSED if the API would refuse one. */
+  check(namespace: string, secrets: AppSecrets): Promise<void>
+  /** Creates the namespace too. */
+  write(namespace: string, secrets: AppSecrets): Promise<void>
+  /** Gives those of these Secrets that somebody else had made their values back. */
+  restore(namespace: string, names: readonly string[]): Promise<void>
+  /** Deletes those of these Secrets that no Helm release has made its own. */
+  delete(namespace: string, names: readonly string[]): Promise<void>
+}
+
 /** An application's objects in Kubernetes. `parts` are names of Helm releases. */
 export interface Workloads {
-  hasSecret(namespace: string, name: string): Promise<boolean>
-  /** Creates the namespace too. */
-  writeSecrets(namespace: string, secrets: AppSecrets): Promise<void>
-  /** Gives those of these Secrets that somebody else had made their values back. */
-  restoreSecrets(namespace: string, names: readonly string[]): Promise<void>
-  /** Deletes those of these Secrets that no Helm release has made its own. */
-  deleteSecrets(namespace: string, names: readonly string[]): Promise<void>
+  readonly secrets: SiteSecrets
   /** Keeps k3s from pruning these objects when their manifest goes. */
   disown(namespace: string, objects: readonly Rendered[]): Promise<void>
   /** The claims in these namespaces, as `namespace/name`. */

@@ -2,10 +2,12 @@
 // unless `confirm` approves, it rejects with the reason of an abort, and it validates its input. The agent is a fake.
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { apiPage } from '../../scripts/docs/api-page.ts'
+import { writeRelease } from '../../simulations/sequences/site/apps.ts'
 import { fingerprint } from '../../src/client/admission.ts'
 import { MusterClient } from '../../src/client/client.ts'
 import type { ClientEvent, ClientOptions, SigningReview } from '../../src/client/types.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
+import { errorBody } from '../cli/fake-agent.ts'
 import { FakeSite, machine, release } from '../cli/fake-site.ts'
 import { statusFixture } from '../support/status-fixture.ts'
 
@@ -21,6 +23,23 @@ afterEach(() => site.agent.close())
 const clientWith = (options: ClientOptions = {}): MusterClient =>
   new MusterClient({ socket: site.agent.socket, key: site.key, ...options })
 const posted = (): number => site.agent.requests.filter(({ method }) => method === 'POST').length
+
+it('waits while a node receives another upload of an application', async () => {
+  const busy = { status: 409, body: errorBody('ERR_ORDER_REFUSED', 'another upload', 1) }
+  const uploads = [busy, [{ kind: 'Done' }]]
+  site.agent.answer({
+    '/v1/rollout': { ...site.rollout, level: 5 },
+    '/v1/apps/upload': () => uploads.shift()!,
+    '/v1/apps': { source: 'cluster', items: [] },
+    '/v1/apps/diff': { kind: 'AppDiff' },
+  })
+  const events: ClientEvent[] = []
+  const path = await writeRelease(`${site.agent.directory}/shop.app`, '1')
+  expect(await clientWith().diffApp(path, { onEvent: (event) => events.push(event) })).toEqual({
+    kind: 'AppDiff',
+  })
+  expect(events[0]).toMatchObject({ message: 'waiting for another upload to this node' })
+})
 
 describe('a value that only the node vouches for', () => {
   beforeEach(() => {

@@ -55,11 +55,14 @@ export function appPortsOf(
     ledger: ledgerOf(cluster),
     helm: (release) => helmOf(cluster, release),
     workloads: {
-      hasSecret: async (_, name) => name in cluster().secrets,
-      writeSecrets: async (_, secrets) => void Object.assign(cluster().secrets, secrets),
-      deleteSecrets: async (_, names) =>
-        names.forEach((name) => delete (cluster().secrets as Record<string, unknown>)[name]),
-      restoreSecrets: nothing,
+      secrets: {
+        has: async (_, name) => name in cluster().secrets,
+        check: nothing,
+        write: async (_, secrets) => void Object.assign(cluster().secrets, secrets),
+        delete: async (_, names) =>
+          names.forEach((name) => delete (cluster().secrets as Record<string, unknown>)[name]),
+        restore: nothing,
+      },
       disown: nothing,
       unstick: nothing,
       setTaint: nothing,
@@ -70,7 +73,7 @@ export function appPortsOf(
         restarts: { 'web-0': web().endsWith('-crashing') ? restarts++ : 0 },
       }),
       diagnose: async () => [
-        `pod web-0: its probe printed ${atob(cluster().secrets['db']?.['password'] ?? '')}`,
+        `pod web-0: its probe printed ${atob(cluster().secrets['db']?.data['password'] ?? '')}`,
       ],
     },
     images: {

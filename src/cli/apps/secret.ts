@@ -1,5 +1,6 @@
 import { basename } from 'node:path'
 import { namePattern } from '../../apps/release.ts'
+import type { AppSecret } from '../../apps/secrets.ts'
 import { changeAppSecrets } from '../../client/folder/apps.ts'
 import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { usage } from '../arguments.ts'
@@ -12,6 +13,9 @@ const surprises = [
   [/^\s|\s$/, 'the spaces around it'],
 ] as const
 
+const labelWord = String.raw`[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?`
+const labelPattern = new RegExp(String.raw`^((?:[a-z\d.-]{1,253}/)?${labelWord})(?:=(${labelWord}|)|-)$`)
+
 export async function editSecret(invocation: Invocation): Promise<void> {
   const {
     words: [app = '', name],
@@ -23,19 +27,46 @@ export async function editSecret(invocation: Invocation): Promise<void> {
   if (!namePattern.test(app) || !/^[a-z\d]([a-z\d.-]{0,251}[a-z\d])?$/.test(name ?? app))
     throw usage('a name consists of lowercase letters, digits and dashes')
   const entries = await entriesOf(invocation)
-  const changes = Number(entries.length > 0) + Number(flags.isSet('delete'))
-  if (changes !== Number(name !== undefined))
+  const labels = flags.texts('label').map(labelOf)
+  const type = flags.text('type')
+  if (type !== undefined && !/^[!-~]{1,253}$/.test(type))
+    throw usage('--type takes the type of a Secret, such as kubernetes.io/dockerconfigjson')
+  const isEdit = entries.length + labels.length > 0 || type !== undefined
+  if (Number(isEdit) + Number(flags.isSet('delete')) !== Number(name !== undefined))
     throw usage('name a Secret, with either --delete or its keys from --from-env-file or --from-file')
   const secrets = await changeAppSecrets(site, app, (before) => {
     if (name === undefined) return before
-    const { [name]: old, ...others } = before
+    const old = Object.hasOwn(before, name) ? before[name] : undefined
+    const { [name]: _, ...others } = before
     if (entries.length === 0 && old === undefined) throw usage(`${app} has no Secret ${name}`)
-    return entries.length === 0 ? others : { ...others, [name]: { ...old, ...Object.fromEntries(entries) } }
+    if (!isEdit) return others
+    const wanted = type ?? old?.type
+    const kept = [...new Map([...Object.entries(old?.labels ?? {}), ...labels])].flatMap(([key, value]) =>
+      value === undefined ? [] : [[key, value] as const],
+    )
+    const secret = {
+      data: { ...old?.data, ...Object.fromEntries(entries) },
+      ...(wanted !== undefined && { type: wanted }),
+      ...(kept.length > 0 && { labels: Object.fromEntries(kept) }),
+    }
+    return { ...others, [name]: secret }
   })
-  for (const [each, data] of Object.entries(secrets))
-    terminal.stdout.write(`${each}: ${Object.keys(data).join(', ')}\n`)
+  for (const [each, secret] of Object.entries(secrets))
+    terminal.stdout.write(`${each}: ${described(secret)}\n`)
   if (name !== undefined)
     terminal.stderr.write('The site gets this with the next `muster app apply` or stick.\n')
+}
+
+function described({ data, type, labels = {} }: AppSecret): string {
+  const more = [type ?? [], Object.entries(labels).map((label) => label.join('='))].flat()
+  return `${Object.keys(data).join(', ')}${more.length === 0 ? '' : ` (${more.join(', ')})`}`
+}
+
+/** As `kubectl label` reads it. No value: the label is removed. */
+function labelOf(given: string): readonly [string, string | undefined] {
+  const [, key, value] = labelPattern.exec(given) ?? []
+  if (key === undefined) throw usage(`--label takes a Kubernetes label as KEY=VALUE, or KEY- to remove it`)
+  return [key, value]
 }
 
 /** As `kubectl create secret generic` reads them. Errors quote no content. */

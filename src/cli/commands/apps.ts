@@ -116,6 +116,17 @@ parts. If they do not become healthy, the site rolls back. Interrupting the comm
         multiple: true,
         summary: 'add a key with the content of a file',
       },
+      type: {
+        type: 'string',
+        value: 'TYPE',
+        summary: 'set its type, such as kubernetes.io/dockerconfigjson',
+      },
+      label: {
+        type: 'string',
+        value: 'KEY=VALUE',
+        multiple: true,
+        summary: 'add a label; `KEY-` removes one',
+      },
       delete: { type: 'boolean', summary: 'delete the Secret from the folder' },
     },
     examples: ['muster app secret shop database --from-env-file db.env', 'muster app secret shop'],

@@ -194,7 +194,7 @@ it.each([
 
 it('says which pod failed, without the secret, and restores the previous secrets', async () => {
   const sealed = async (password: string) => ({
-    secrets: await sealSecrets({ db: { password: btoa(password) } }, secretsKey),
+    secrets: await sealSecrets({ db: { data: { password: btoa(password) } } }, secretsKey),
   })
   const site = new Site()
   await site.request('1', {}, await sealed('first')).serve()
@@ -205,7 +205,7 @@ it('says which pod failed, without the secret, and restores the previous secrets
   expect(site.record.restoreHints).toEqual([
     expect.stringContaining('muster volume restore shop/data --at 1970'),
   ])
-  expect(site.cluster.secrets).toEqual({ db: { password: btoa('first') } })
+  expect(site.cluster.secrets).toEqual({ db: { data: { password: btoa('first') } } })
 })
 
 it('leaves a release in place that opts out of the rollback', async () => {
@@ -231,6 +231,17 @@ it.each<[RegExp, (site: Site) => unknown]>([
         withContainer('image: "example.com/web:2", envFrom: [{ secretRef: { name: db } }]'),
       ),
   ],
+  [
+    /^failed .*labels of a Secret need muster 0.5.0/,
+    async (site) => {
+      site.request(
+        '2',
+        {},
+        { secrets: await sealSecrets({ db: { data: {}, labels: { a: 'b' } } }, secretsKey) },
+      )
+      site.situation = { ...site.situation, level: 4 }
+    },
+  ],
   [/^failed .*not built for a\b/, (site) => site.request('2', { architectures: ['arm64'] })],
   [/^failed .*key that opens its secrets/, (site) => site.request('2', {}, { secrets: 'other' })],
   [
@@ -248,7 +259,7 @@ it.each<[RegExp, (site: Site) => unknown]>([
   [/^waiting .*the reboot of b/, (site) => (site.other = underWay.reboot)],
 ])('changes nothing: %s', async (status, arrange) => {
   const site = (await running()).request('2')
-  arrange(site)
+  await arrange(site)
   await site.serve()
   expect(`${site.record.step} ${site.record.message}`).toMatch(status)
   expect(partsOf(site.cluster)).toBe(old)
@@ -325,14 +336,14 @@ it('gives a Helm release back when its takeover is rolled back by hand', async (
 })
 
 it('deletes a Secret that the site folder has dropped, unless a pod needs it', async () => {
-  const secrets = await sealSecrets({ db: {} }, secretsKey)
+  const secrets = await sealSecrets({ db: { data: {} } }, secretsKey)
   const site = new Site()
   await site.request('1', {}, { secrets }).serve()
   const needy = withContainer('image: "example.com/web:2", envFrom: [{ secretRef: { name: db } }]')
   await site.request('2', {}, needy).serve()
   expect([site.record.message, site.cluster.secrets]).toEqual([
     expect.stringContaining('needs the Secret db'),
-    { db: {} },
+    { db: { data: {} } },
   ])
   await site.request('2').serve()
   expect([site.record.step, site.cluster.secrets]).toEqual(['running', {}])
@@ -394,7 +405,7 @@ it('refuses to move an object to another part, whose predecessor would prune it'
 
 it("keeps the site's values and secrets if a request is made without its folder, and survives a malformed key", async () => {
   const site = new Site()
-  const settings = { values: { db: 'a: 1' }, secrets: await sealSecrets({ db: {} }, secretsKey) }
+  const settings = { values: { db: 'a: 1' }, secrets: await sealSecrets({ db: { data: {} } }, secretsKey) }
   await site.request('1', {}, settings).serve()
   await site.request('2', {}, { keepsValues: true, secretsKey: 'x' }).serve()
   expect(site.record.running).toMatchObject({ version: '2', ...settings })

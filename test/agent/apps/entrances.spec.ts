@@ -24,8 +24,10 @@ import { Coordinator } from '../../../src/agent/features/apps/coordinator.ts'
 import { Library } from '../../../src/agent/features/apps/library.ts'
 import { Media } from '../../../src/agent/features/apps/media.ts'
 import { Memory } from '../../../src/agent/features/apps/memory.ts'
+import { offsiteCopies } from '../../../src/agent/features/apps/offsite.ts'
 import { openPackFiles, type PackContent, packOf, streamPack, writeStream } from '../../../src/apps/pack.ts'
 import { appPaths } from '../../../src/apps/places.ts'
+import type { AppPorts } from '../../../src/apps/ports.ts'
 import type { AppRecord } from '../../../src/apps/record.ts'
 import { blobsOf, readRelease } from '../../../src/apps/release.ts'
 import { writeStick } from '../../../src/apps/stick-files.ts'
@@ -126,6 +128,21 @@ async function newSite() {
     },
   }
 }
+
+it('a node that no peer can give a release finds it under the name of its off-site copy', async () => {
+  const [site, fresh] = [await newSite(), await newSite()]
+  await site.plug(await site.signed('2'))
+  await fresh.memory.hear({ items: await site.coordinator.list(), held: [], serials: {} })
+  // As a bucket, which is not listed.
+  const offsite: AppPorts['offsite'] = {
+    save: (name, pack) => writeStream(join(site.root, name), pack()),
+    find: async (_, name) => (name === undefined ? undefined : openPackFiles(name, [join(site.root, name)])),
+  }
+  await offsiteCopies({ ...site, offsite }).reconcile(onePass)
+  const { release } = site.record().running!
+  const library = new Library({ ...fresh, offsite })
+  expect(await library.get(release, blobsOf)).toMatchObject({ version: '2' })
+})
 
 it('an old or foreign stick changes nothing, and says so', async () => {
   const { plug, signed, wanted } = await newSite()

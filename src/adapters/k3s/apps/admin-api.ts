@@ -62,9 +62,9 @@ export class AdminApi {
   }
 
   /** Server-side apply of an object, or of its YAML in a `Buffer`. */
-  async apply(path: string, body: object): Promise<void> {
+  async apply(path: string, body: object, isDryRun = false): Promise<void> {
     await this.send({
-      path: `${path}?fieldManager=muster&force=true`,
+      path: `${path}?fieldManager=muster&force=true${isDryRun ? '&dryRun=All' : ''}`,
       method: 'PATCH',
       patch: 'apply-patch+yaml',
       timeoutMs: writeMs,
@@ -79,6 +79,18 @@ export class AdminApi {
     const resource = known?.resources.find((each) => each.kind === kind && !each.name.includes('/'))
     const place = resource?.namespaced ? `/namespaces/${encodeURIComponent(namespace || own)}` : ''
     return resource && `${group}${place}/${resource.name}/${encodeURIComponent(name)}`
+  }
+
+  /** Through whichever version of its group is served. Undefined if it does not exist. */
+  async getInAnyVersion(object: ObjectName, own: string): Promise<Rendered | undefined> {
+    const [group, version] = object.apiVersion.split('/')
+    const known =
+      version && (await this.find<{ versions: { groupVersion: string }[] }>({ path: `/apis/${group}` }))
+    for (const { groupVersion: apiVersion } of known ? known.versions : []) {
+      const live = await this.get({ ...object, apiVersion }, own)
+      if (live) return live
+    }
+    return undefined
   }
 
   /** Undefined if it does not exist. */

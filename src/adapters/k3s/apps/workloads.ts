@@ -1,7 +1,5 @@
-import { keepAnnotation } from '../../../apps/edits.ts'
 import type { Rendered } from '../../../apps/objects.ts'
 import type { Health, Workloads } from '../../../apps/ports.ts'
-import type { AppSecrets } from '../../../apps/secrets.ts'
 import { hasFinished, isReady, type KubeObject } from '../kube-objects.ts'
 import { hasEndedByShutdown } from '../shutdown-pods.ts'
 import type { AdminApi } from './admin-api.ts'
@@ -21,20 +19,12 @@ import {
 } from './health.ts'
 import { unreachableServices } from './load-balancers.ts'
 import { imagesOf } from './pod-images.ts'
+import { KubeSecrets } from './secrets.ts'
 
 const imagesTaint = { key: 'muster/awaiting-images', effect: 'NoSchedule' }
 
 /** The replicas of one workload usually fail alike. */
 const faultsMax = 2
-
-interface Secret {
-  readonly metadata: { readonly managedFields?: readonly { readonly manager: string }[] }
-  readonly data?: Readonly<Record<string, string>>
-}
-
-function copyOf(secret: string): string {
-  return `${secret.slice(0, 230)}-before-muster`
-}
 
 function within(namespace: string | undefined, resource: string): string {
   return `/api/v1/namespaces/${namespace}/${resource}`
@@ -51,64 +41,12 @@ function installedBy(
 }
 
 export class KubeWorkloads implements Workloads {
+  readonly secrets: KubeSecrets
   readonly #api: AdminApi
 
   constructor(api: AdminApi) {
     this.#api = api
-  }
-
-  async hasSecret(namespace: string, name: string): Promise<boolean> {
-    return (
-      (await this.#api.find({ path: within(namespace, `secrets/${encodeURIComponent(name)}`) })) !== undefined
-    )
-  }
-
-  async writeSecrets(namespace: string, secrets: AppSecrets): Promise<void> {
-    if ((await this.#api.find({ path: `/api/v1/namespaces/${namespace}` })) === undefined)
-      await this.#api.send({
-        path: '/api/v1/namespaces',
-        method: 'POST',
-        body: { metadata: { name: namespace } },
-      })
-    for (const [name, data] of Object.entries(secrets)) {
-      await this.#setAside(namespace, name, data)
-      const type = 'tls.crt' in data && 'tls.key' in data ? 'kubernetes.io/tls' : 'Opaque'
-      await this.#api.apply(within(namespace, `secrets/${encodeURIComponent(name)}`), {
-        apiVersion: 'v1',
-        kind: 'Secret',
-        // It may replace one that a part has dropped.
-        metadata: { name, annotations: { [keepAnnotation]: 'keep' } },
-        type,
-        data,
-      })
-    }
-  }
-
-  async restoreSecrets(namespace: string, names: readonly string[]): Promise<void> {
-    for (const name of names) {
-      const copy = await this.#api.find<Secret>({ path: within(namespace, `secrets/${copyOf(name)}`) })
-      if (copy)
-        await this.#api.patch({ apiVersion: 'v1', kind: 'Secret', name, namespace }, '', {
-          data: copy.data ?? {},
-        })
-    }
-  }
-
-  /** Keeps a copy of a Secret that somebody else has made, before its values are replaced. */
-  async #setAside(namespace: string, name: string, next: AppSecrets[string]): Promise<void> {
-    const { metadata, data = {} } =
-      (await this.#api.find<Secret>({ path: within(namespace, `secrets/${encodeURIComponent(name)}`) })) ?? {}
-    const isOwn = metadata?.managedFields?.some(({ manager }) => manager === 'muster')
-    if (isOwn || Object.entries(data).every(([key, value]) => (next[key] ?? value) === value)) return
-    const copy = { apiVersion: 'v1', kind: 'Secret', metadata: { name: copyOf(name) }, data }
-    await this.#api.apply(within(namespace, `secrets/${copyOf(name)}`), copy)
-  }
-
-  async deleteSecrets(namespace: string, names: readonly string[]): Promise<void> {
-    for (const name of names) {
-      const secret = await this.#api.get({ apiVersion: 'v1', kind: 'Secret', name, namespace }, '')
-      if (secret && !('meta.helm.sh/release-name' in secret.annotations)) await this.#api.delete(secret, '')
-    }
+    this.secrets = new KubeSecrets(api)
   }
 
   async disown(namespace: string, objects: readonly Rendered[]): Promise<void> {

@@ -154,7 +154,7 @@ export class Change {
     const parts = this.#attempt.parts ?? (await check(this.#init, this.#record, wanted, this.#attempt.signal))
     const secrets = await secretsOf(this.#record, wanted)
     await this.#moveTags(release)
-    if (parts.length > 0 || wanted.secrets !== '') await workloads.writeSecrets(namespace, secrets)
+    if (parts.length > 0 || wanted.secrets !== '') await workloads.secrets.write(namespace, secrets)
     for (const { part, objects, isTakenOver } of parts) {
       const { name } = part
       const { touched, installed } = this.#record
@@ -223,7 +223,7 @@ export class Change {
     const { workloads } = this.#init
     const { namespace, namespaces, installed, wanted, running } = this.#record
     const dropped = installed.filter((name) => !kept.includes(name))
-    await workloads.deleteSecrets(namespace, await droppedSecrets(this.#record))
+    await workloads.secrets.delete(namespace, await droppedSecrets(this.#record))
     if (dropped.length === 0) return this.#finish({ installed: kept, leftover: '' })
     for (const name of dropped.toReversed()) {
       const taken = this.#record.isRollback
@@ -235,7 +235,7 @@ export class Change {
       await (taken ? helm.rollback(name, taken.revision) : helm.uninstall(name))
     }
     // A dropped part may have had a Secret of the same name.
-    if (wanted?.secrets) await workloads.writeSecrets(namespace, await secretsOf(this.#record, wanted))
+    if (wanted?.secrets) await workloads.secrets.write(namespace, await secretsOf(this.#record, wanted))
     const { claims, hasOwners } = await workloads.claims(namespaces)
     const volumes =
       claims.length === 0
@@ -278,8 +278,8 @@ export class Change {
     const { workloads, time } = this.#init
     const { namespace, wanted, running, touched, installed, message, lastApplied } = this.#record
     const [tried, secrets] = [await secretsOf(this.#record, wanted), await secretsOf(this.#record, running)]
-    await workloads.writeSecrets(namespace, secrets)
-    await workloads.restoreSecrets(
+    await workloads.secrets.write(namespace, secrets)
+    await workloads.secrets.restore(
       namespace,
       Object.keys(tried).filter((name) => !Object.hasOwn(secrets, name)),
     )
@@ -350,7 +350,7 @@ export class Change {
         touched.map(({ name }) => name),
       )
       .catch(() => [])
-    const why = (await this.#progress.scrub([...faults, cause].join('; '))).slice(0, causeLengthMax)
+    const why = shortened(await this.#progress.scrub([...faults, cause].join('; ')))
     if (running === null && !touched.some(({ isTakenOver }) => isTakenOver))
       return this.#progress.fail(`${why}. There is no version to roll back to`)
     if (this.#record.isIrreversible || (await this.#releaseOf(wanted))?.rollsBack === false)
@@ -384,6 +384,11 @@ export class Change {
     await this.#attempt.pass.pause(ms)
     this.#attempt.signal.throwIfAborted()
   }
+}
+
+/** The innermost cause and the advice come last. */
+function shortened(text: string): string {
+  return text.length <= causeLengthMax ? text : `${text.slice(0, causeLengthMax - 163)} … ${text.slice(-160)}`
 }
 
 function watching(settleSeconds: number): string {
