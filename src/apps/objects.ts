@@ -134,3 +134,15 @@ export function withFields(fields: Fields, [key, ...rest]: readonly string[], ad
     ...(key === undefined ? added : { [key]: withFields(fieldsOf(fields[key]), rest, added) }),
   }
 }
+
+/** A live object without what only the API may write. */
+export function writable({ fields }: Rendered): Rendered {
+  const own = ['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields']
+  return objectOf(
+    withFields(
+      { ...fields, status: undefined },
+      ['metadata'],
+      Object.fromEntries(own.map((key) => [key, undefined])),
+    ),
+  )
+}

@@ -206,7 +206,7 @@ describe.concurrent('a release', { timeout }, () => {
       job('schema', 'helm.sh/hook: post-install') +
       claim('early', 'helm.sh/hook: pre-install') +
       object('v1', 'Secret', 'db', '', 'helm.sh/hook: pre-install')
-    expect(await app.run(broken + page('first') + hooks)).toMatch(/no version to roll back to/)
+    expect(await app.run(broken + page('first') + hooks)).toMatch(/`wait: false`.*no version to roll back to/)
     const uid = (): Promise<string> => app.kubectl('get pvc/early secret/db -o jsonpath={..metadata.uid}')
     const before = await uid()
     expect(await app.run(web() + hooks)).toBe('running')
@@ -279,6 +279,19 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
     expect(await app.run(twice + claim('nightly', fails), { timeout: `${60 * timeFactor}s` })).toBe('running')
     expect((await app.rollBack()).step).toBe('running')
     expect(await app.web).toContain('Recreate')
+    expect(await app.run(web('', 'paused: true', fails))).toBe('running')
+  })
+
+  it('does not wait for a Job that has deleted itself, and fails with one that has failed', async () => {
+    const [app, slowly] = [new App('brief'), { timeout: `${30 * timeFactor}s` }]
+    const brief = (name: string, annotations = ''): string =>
+      job(name, annotations).replace('spec: {', '$& ttlSecondsAfterFinished: 5,')
+    expect(await app.run(brief('first', fails), slowly)).toMatch(/Job first has failed/)
+    const outcome = app.run(brief('load') + broken, slowly)
+    await vi.waitUntil(async () => (await app.names('jobs')).includes('load') && app.web, patiently)
+    await app.kubectl('delete job load')
+    await app.kubectl('annotate deploy/web fails-')
+    expect(await outcome).toBe('running')
   })
 
   it('is refused before anything changes, with the option that lets it through', async () => {
@@ -311,14 +324,60 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
     ]).toEqual(['2', [expect.stringMatching(/^Till a cannot go back/)]])
   })
 
+  it('goes on, and back, after the cluster has removed an API that it used', async () => {
+    const [app, group] = [new App('removed'), 'removed.example.com']
+    const beta =
+      ', { name: v1beta1, served: true, storage: false, schema: { openAPIV3Schema: { type: object } } }'
+    const serve = (text: string): Promise<string> => app.kubectl(`apply -f ${app.write('crd.yaml', text)}`)
+    const tills = (version: string, ...names: string[]): string =>
+      names.map((name) => object(`${group}/${version}`, 'Till', name)).join('')
+    const left = (): Promise<string> => app.kubectl(`get tills.${group} -o jsonpath={..metadata.name}`)
+    await serve(crd(group, 'a', beta) + crd(`other.${group}`, 'a'))
+    expect(await app.run(tills('v1beta1', 'a', 'b') + object(`other.${group}/v1`, 'Till', 'c'))).toBe(
+      'running',
+    )
+    await serve(crd(group, 'a'))
+    await app.kubectl(`delete crd tills.other.${group}`)
+    expect(await app.diff(await app.release(tills('v1', 'a')))).toEqual(['prune Till b'])
+    expect([await app.run(tills('v1', 'a')), await left()]).toEqual(['running', 'a'])
+    expect([(await app.rollBack()).step, await left()]).toEqual(['running', 'a b'])
+  })
+
+  it('is not built with broken values, and the error names their file', async () => {
+    const app = new App('values')
+    app.write('broken.yaml', 'replicas: - 1')
+    await expect(
+      app.release(page('a'), { isChart: true, part: { values: ['broken.yaml'] } }),
+    ).rejects.toThrow(/broken\.yaml: .*YAML/)
+  })
+
   it("keeps the values of somebody's Secret that it replaces", async () => {
     const [app, workloads] = [new App('replaced'), new KubeWorkloads(api)]
     await app.kubectl('create namespace replaced')
     await app.kubectl('create secret generic db --from-literal=password=old')
     for (const password of ['new', 'newer'])
-      await workloads.writeSecrets('replaced', { db: { password: btoa(password) } })
-    await workloads.restoreSecrets('replaced', ['db'])
+      await workloads.secrets.write('replaced', { db: { data: { password: btoa(password) } } })
+    await workloads.secrets.restore('replaced', ['db'])
     expect(await app.kubectl('get secret db -o jsonpath={.data.password}')).toBe(btoa('old'))
+  })
+
+  it("gives a Secret its labels and its type, but changes no type of somebody else's", async () => {
+    const [app, { secrets }] = [new App('typed'), new KubeWorkloads(api)]
+    const [type, data] = ['kubernetes.io/basic-auth', { username: btoa('shop') }]
+    const shown = (name: string): Promise<string> =>
+      app.kubectl(`get secret ${name} -o jsonpath={.type}{.metadata.labels}`)
+    await expect(secrets.check('typed', { db: { data: {}, type } })).rejects.toThrow(/username.*Required/)
+    await secrets.write('typed', { db: { data } })
+    await expect(secrets.check('typed', { db: { data: {}, type } })).rejects.toThrow(/username.*Required/)
+    await secrets.check('typed', { db: { data, type } })
+    expect(await shown('db')).toBe('Opaque')
+    await secrets.write('typed', { db: { data, type, labels: { reload: 'yes' } } })
+    expect(await shown('db')).toBe(`${type}{"reload":"yes"}`)
+    await secrets.write('typed', { db: { data } })
+    await app.kubectl('create secret generic other --type=example.com/own --from-literal=a=b')
+    await expect(secrets.check('typed', { other: { data, type } })).rejects.toThrow(/immutable/)
+    await secrets.write('typed', { other: { data } })
+    expect([await shown('db'), await shown('other')]).toEqual(['Opaque', 'example.com/own'])
   })
 
   it('goes on after Helm was killed', async () => {

@@ -129,12 +129,15 @@ export async function draftOf(
     })
     const part = await buildPart(described, version, { program, renderer }, build)
     const example = { ...part, values: [...part.values, ...valuesIn(described.example_values, build)] }
-    const own: Rendered[] = []
-    own.push(...(await renderer.template(example, '', kubeVersion)))
+    // Before Helm reads them, whose error would name a copy.
+    const paths = [...described.values, ...described.example_values]
+    const values = (await renderer.readEach(example.values, (at) => paths[at]!))
+      .slice(0, part.values.length)
+      .flat()
+    const own = [...(await renderer.template(example, '', kubeVersion))]
     // A chart may have a migration only in an upgrade. Some refuse one unless they can look up their passwords.
     if (described.chart !== undefined)
       own.push(...(await renderer.template(example, '', kubeVersion, true).catch(() => [])))
-    const values = (await renderer.readEach(part.values, (at) => described.values[at]!)).flat()
     objects.push(...own.filter((each) => part.isTested || !isTest(each)))
     parts.push(part)
     for (const warning of new Set(own.flatMap((each) => warningAbout(each, described, values) ?? [])))

@@ -32,6 +32,7 @@ export interface Workload {
   readonly metadata: KubeObject['metadata'] & { readonly generation: number }
   readonly spec: {
     readonly replicas?: number
+    readonly paused?: boolean
     readonly updateStrategy?: {
       readonly type?: string
       readonly rollingUpdate?: { readonly partition?: number }
@@ -41,6 +42,7 @@ export interface Workload {
 }
 
 export function isAvailable({ kind, metadata, spec, status }: Workload): boolean {
+  if (spec.paused) return true
   const wanted = spec.replicas ?? status.desiredNumberScheduled ?? 0
   const { type, rollingUpdate } = spec.updateStrategy ?? {}
   const updated = status.updatedReplicas ?? status.updatedNumberScheduled ?? 0

@@ -4,19 +4,20 @@ import { notAdopted } from '../../../apps/adoption.ts'
 import { manualEditsIn } from '../../../apps/diff.ts'
 import { holdsData, isMarkedKept, preciousIn } from '../../../apps/edits.ts'
 import {
+  eventsOf,
   idOf,
   isCrd,
   isCustom,
   isHook,
-  objectOf,
   type Rendered,
   titleOf,
   withFields,
   without,
+  writable,
   yamlOf,
 } from '../../../apps/objects.ts'
 import type { Change, Helm, Notes, PartPlan, PartRequest } from '../../../apps/ports.ts'
-import { refused } from '../../../apps/release.ts'
+import { type AppPart, refused } from '../../../apps/release.ts'
 import { fieldsOf } from '../../../core/model/json.ts'
 import { listed } from '../../../core/status/phrases.ts'
 import { hasCode, MusterError } from '../../../errors/index.ts'
@@ -72,6 +73,7 @@ export class HelmParts implements Helm {
     const { name, skipsWait } = request.part
     await this.#history.unblock(name)
     const notes = [...(await this.#applyOwn(await this.#planner.crdsOf(request), request.isRollback))]
+    await this.#dropRemovedApis(name)
     const plan = await this.#planner.plan(request, [], false)
     if (plan.target === undefined) await this.#deploy(request, plan)
     else {
@@ -91,6 +93,7 @@ export class HelmParts implements Helm {
   async rollback(name: string, revision: number): Promise<Notes> {
     const { api, helm } = this.#init
     await this.#history.unblock(name)
+    await this.#dropRemovedApis(name, revision)
     const claims = await this.#protect(name)
     await this.#giveBack(name, revision)
     if (revision === 0) return this.#uninstall(name, claims, true).then(() => [])
@@ -125,6 +128,7 @@ export class HelmParts implements Helm {
 
   async uninstall(name: string): Promise<void> {
     await this.#history.unblock(name)
+    await this.#dropRemovedApis(name)
     await this.#uninstall(name, await this.#protect(name), false)
   }
 
@@ -149,7 +153,14 @@ export class HelmParts implements Helm {
     const waits = !part.skipsWait && (await canHelmWait(this.#init, trials))
     const isServerSide = !part.isClientSide && !trials.some(({ verdict }) => verdict === 'client-side')
     const how = { isInstall, waits, isServerSide, skipsHooks: part.skipsHooks === true }
-    await this.#patiently(part.name, trials, () => helm.deploy(part, values, chart, how))
+    await this.#patiently(part.name, trials, () => helm.deploy(part, values, chart, how)).catch(
+      async (error: unknown) => {
+        if (!waits || !hasCode(error, 'ERR_APP_REFUSED') || !(await this.#holdsBackHook(part, plan)))
+          throw error
+        const advice = `If its pods need the hook that runs after them, set \`wait: false\` for the part ${part.name}`
+        throw refused(`${String((error as MusterError).details['detail'])}. ${advice}`)
+      },
+    )
     if (waits || part.skipsWait) return
     await untilReady(
       this.#init,
@@ -161,6 +172,15 @@ export class HelmParts implements Helm {
         await this.#history.fail(part.name, (await this.state(part.name)).revision, 'Not ready')
       throw error
     })
+  }
+
+  /** Whether a hook has not run because Helm waited for the part first. */
+  async #holdsBackHook({ name, skipsHooks }: AppPart, { objects, isInstall }: Plan): Promise<boolean> {
+    const event = isInstall ? 'post-install' : 'post-upgrade'
+    const last = (await this.#history.list(name)).at(-1)
+    if (skipsHooks || last === undefined || !objects.some((each) => eventsOf(each).includes(event)))
+      return false
+    return !(await this.#history.read(name, last.revision)).hasFailedHook
   }
 
   /** Tells a failure of the release from an outage, which is an interruption. No error's text can tell that. */
@@ -216,6 +236,15 @@ export class HelmParts implements Helm {
       }
     }
     return notes
+  }
+
+  /** Helm does nothing with a release whose records name a version of an API that the cluster no longer serves. */
+  async #dropRemovedApis(name: string, target = 0): Promise<void> {
+    const last = (await this.#history.list(name)).at(-1)?.revision ?? 0
+    for (const revision of new Set([await this.#history.running(name), last, target])) {
+      const served = await this.#planner.asServed(await this.#planner.objectsOf(name, revision))
+      if (served) await this.#history.setManifest(name, revision, yamlOf(served))
+    }
   }
 
   /** Marks what must not be pruned, also in revisions that muster has not made. */
@@ -321,18 +350,6 @@ interface CrdSpec {
   readonly group: string
   readonly names: { readonly kind: string }
   readonly versions: readonly { readonly name: string; readonly served: boolean }[]
-}
-
-/** A live object without what only the API may write. */
-function writable({ fields }: Rendered): Rendered {
-  const own = ['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields']
-  return objectOf(
-    withFields(
-      { ...fields, status: undefined },
-      ['metadata'],
-      Object.fromEntries(own.map((key) => [key, undefined])),
-    ),
-  )
 }
 
 function staysNote(object: Rendered, cause = ''): string {

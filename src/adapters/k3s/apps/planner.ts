@@ -18,6 +18,7 @@ import {
   type Rendered,
   titleOf,
   without,
+  writable,
 } from '../../../apps/objects.ts'
 import type { Change, PartPlan, PartRequest } from '../../../apps/ports.ts'
 import { type AppPart, type AppRelease, refused } from '../../../apps/release.ts'
@@ -72,10 +73,15 @@ export class Planner {
     const entries = await this.#history.list(part.name)
     const running = await this.#history.running(part.name)
     const last = entries.at(-1)?.status === 'uninstalled' ? undefined : entries.at(-1)
-    const before = await this.objectsOf(part.name, running || (last?.revision ?? 0))
+    const recorded = await this.objectsOf(part.name, running || (last?.revision ?? 0))
+    const before = (await this.asServed(recorded)) ?? recorded
     const target = request.isRollback ? await this.#revisionWith(request) : undefined
     const early = await this.#try(crds, undefined)
-    const isEarly = isPreceded || early.some(isChanged) || /^(pending-|uninstalling)/.test(last?.status ?? '')
+    const isEarly =
+      isPreceded ||
+      before !== recorded ||
+      early.some(isChanged) ||
+      /^(pending-|uninstalling)/.test(last?.status ?? '')
     const rendering =
       target === undefined
         ? await this.#render(request, running === 0, isEarly)
@@ -103,7 +109,7 @@ export class Planner {
     )
     const { owners } = await claimsIn(api, [...new Set([namespace, ...this.#init.namespaces])])
     const sent = trials.filter(({ object }) => !isHook(object))
-    const old = new Map(before.map((each) => [idOf(each, namespace), each]))
+    const old = new Map(recorded.map((each) => [idOf(each, namespace), each]))
     const foreign = sent
       .filter(
         ({ object, live }) =>
@@ -146,7 +152,8 @@ export class Planner {
 
   async planRemoval(name: string): Promise<readonly Change[]> {
     const { api, namespaces, release } = this.#init
-    const objects = await this.objectsOf(name, (await this.#history.list(name)).at(-1)?.revision ?? 0)
+    const recorded = await this.objectsOf(name, (await this.#history.list(name)).at(-1)?.revision ?? 0)
+    const objects = (await this.asServed(recorded)) ?? recorded
     const dropped = await this.#dropped(objects, objects, (await claimsIn(api, namespaces)).owners)
     return dropped.map(({ action, object }) => changeOf(action, object, release.namespace))
   }
@@ -166,6 +173,22 @@ export class Planner {
     const objects = this.#manifests.get(digest) ?? (await this.#init.helm.read(manifest, name))
     this.#manifests.set(digest, objects)
     return objects
+  }
+
+  /** With the live object, if any, in place of each whose version of the API is gone. Undefined if none is gone. */
+  async asServed(objects: readonly Rendered[]): Promise<readonly Rendered[] | undefined> {
+    const { api, release } = this.#init
+    const kindOf = ({ apiVersion, kind }: Rendered): string => `${apiVersion} ${kind}`
+    const gone = new Set<string>()
+    for (const [kind, object] of new Map(objects.map((each) => [kindOf(each), each])))
+      if ((await api.pathOf(object, '')) === undefined) gone.add(kind)
+    if (gone.size === 0) return undefined
+    const served: Rendered[] = []
+    for (const object of objects) {
+      const found = gone.has(kindOf(object)) ? await api.getInAnyVersion(object, release.namespace) : object
+      if (found) served.push(found === object ? object : writable(found))
+    }
+    return served
   }
 
   /** Throws ERR_NOT_READY while the API is down. */

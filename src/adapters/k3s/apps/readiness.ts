@@ -10,15 +10,18 @@ import { KubeWorkloads } from './workloads.ts'
 
 const pollMs = 1_000
 
-/** Helm would wait in vain for a pod on an absent node, or for a claim that no pod mounts yet. */
-export async function canHelmWait({ api }: PartsInit, trials: readonly Trial[]): Promise<boolean> {
+/** Helm would wait in vain for a pod on an absent node, a claim that no pod mounts yet, or a Job that has deleted itself. */
+export async function canHelmWait({ api, release }: PartsInit, trials: readonly Trial[]): Promise<boolean> {
   const sent = trials.filter(({ object }) => !isHook(object))
   const mounted = new Set(sent.flatMap(({ object }) => mountedClaims(object)))
   const isIdle = ({ object, live }: Trial): boolean =>
     object.kind === 'PersistentVolumeClaim' &&
     !mounted.has(object.name) &&
     fieldsOf(live?.fields['status'])['phase'] !== 'Bound'
-  if (sent.some(isIdle)) return false
+  const isBrief = ({ object }: Trial): boolean =>
+    object.kind === 'Job' &&
+    Number(fieldsOf(object.fields['spec'])['ttlSecondsAfterFinished'] ?? Infinity) < release.timeoutSeconds
+  if (sent.some(isIdle) || sent.some(isBrief)) return false
   const hasSets = sent.some(({ object }) => object.kind === 'DaemonSet' || object.kind === 'StatefulSet')
   return !hasSets || (await new KubeWorkloads(api).absentNodes()).length === 0
 }
@@ -44,20 +47,27 @@ export async function untilReady(
     const unready = (await workloads.health(namespace, [part])).unready.filter(
       (each) => !each.startsWith('Service '),
     )
-    for (const object of others)
-      if (isUnready(await api.get(object, namespace))) unready.push(titleOf(object))
+    for (const object of others) {
+      const live = await api.get(object, namespace)
+      if (live?.kind === 'Job' && conditionOf(live, 'Failed') === 'True')
+        throw refused(`${titleOf(live)} has failed`)
+      if (isUnready(live)) unready.push(titleOf(object))
+    }
     if (unready.length === 0) return
     if (performance.now() >= giveUpAt)
       throw refused(`${listed(unready)} ${are(unready.length)} not ready after ${timeoutSeconds} s`)
   }
 }
 
+function conditionOf(live: Rendered | undefined, wanted: string): unknown {
+  return itemsOf(fieldsOf(live?.fields['status'])['conditions'])
+    .map(fieldsOf)
+    .find(({ type }) => type === wanted)?.['status']
+}
+
 function isUnready(live: Rendered | undefined): boolean {
-  const { conditions, phase } = fieldsOf(live?.fields['status'])
-  const statusOf = (wanted: string): unknown =>
-    itemsOf(conditions)
-      .map(fieldsOf)
-      .find(({ type }) => type === wanted)?.['status']
+  const { phase } = fieldsOf(live?.fields['status'])
+  const statusOf = (wanted: string): unknown => conditionOf(live, wanted)
   if (live?.kind === 'Job') return statusOf('Complete') !== 'True' && statusOf('Suspended') !== 'True'
   return phase !== 'Succeeded' && (statusOf('Ready') ?? (live?.kind === 'Pod' ? 'False' : 'True')) !== 'True'
 }
