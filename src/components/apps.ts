@@ -2,7 +2,7 @@ import { mkdtemp, rm, rmdir, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runProgram } from '../adapters/exec.ts'
-import { AdminApi } from '../adapters/k3s/apps/admin-api.ts'
+import { AdminApi, writeMs } from '../adapters/k3s/apps/admin-api.ts'
 import { Containerd } from '../adapters/k3s/apps/containerd.ts'
 import { KubeLedger } from '../adapters/k3s/apps/ledger.ts'
 import { HelmParts } from '../adapters/k3s/apps/parts.ts'
@@ -54,7 +54,8 @@ export function createAppPorts({ root, k3sPath, config }: AppPortsInit, environm
         pathOf,
         signal,
       })
-      return new HelmParts({ api, helm, release, namespaces, signal })
+      // A small server may need seconds even to read a large CRD.
+      return new HelmParts({ api: new AdminApi(kube, writeMs), helm, release, namespaces, signal })
     },
     async openChannel(reference, known, signal) {
       const { accessOf } = await import('../os/install/registries.ts')

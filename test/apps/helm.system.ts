@@ -343,6 +343,19 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
     expect([(await app.rollBack()).step, await left()]).toEqual(['running', 'a b'])
   })
 
+  it('leaves the CRD of another Helm release alone, unless it adopts it', async () => {
+    const app = new App('shared')
+    await server.run('helm', 'install', 'crds', app.chart(crd('shared.example.com', 'theirs')))
+    const fields = (): Promise<string> => app.kubectl('get crd tills.shared.example.com -o jsonpath={.spec}')
+    expect(await app.run(crd('shared.example.com', 'ours') + page('a'))).toBe('running')
+    expect([await fields(), app.record!.notes]).toEqual([
+      expect.stringContaining('theirs'),
+      [expect.stringContaining('`adopt: true`')],
+    ])
+    await app.run(crd('shared.example.com', 'ours') + page('a'), { adopt: true })
+    expect(await fields()).toContain('ours')
+  })
+
   it('is not built with broken values, and the error names their file', async () => {
     const app = new App('values')
     app.write('broken.yaml', 'replicas: - 1')

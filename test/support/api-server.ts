@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runProgram } from '../../src/adapters/exec.ts'
-import { AdminApi } from '../../src/adapters/k3s/apps/admin-api.ts'
+import { AdminApi, writeMs } from '../../src/adapters/k3s/apps/admin-api.ts'
 import { KubeApi } from '../../src/adapters/k3s/kube-api.ts'
 import type { KubeObject } from '../../src/adapters/k3s/kube-objects.ts'
 import { layoutUnder } from '../../src/adapters/k3s/layout.ts'
@@ -56,7 +56,7 @@ export class ApiServer {
   /** k3s' port is fixed, so each run has a loopback address of its own. */
   readonly #address = `127.58.${(process.pid >> 7) % 256}.${1 + (process.pid % 128)}`
   readonly kube: KubeApi = new KubeApi(layoutUnder(this.root), this.#address)
-  readonly api: AdminApi = new AdminApi(this.kube)
+  readonly api: AdminApi = new AdminApi(this.kube, writeMs)
   readonly #servers: ChildProcess[] = []
   #programs = { helm: '', kubectl: '' }
   #reporting: Promise<void> | undefined

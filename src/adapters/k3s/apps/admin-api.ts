@@ -18,8 +18,9 @@ interface Resource {
 export class AdminApi {
   readonly #api: Pick<KubeApi, 'ask'>
 
-  constructor(api: Pick<KubeApi, 'ask'>) {
-    this.#api = api
+  /** @param timeoutMs of a request that names none; by default, that of a poll */
+  constructor(api: Pick<KubeApi, 'ask'>, timeoutMs?: number) {
+    this.#api = timeoutMs ? { ask: (as, request) => api.ask(as, { timeoutMs, ...request }) } : api
   }
 
   /** Throws only if the API does not respond. */

@@ -47,7 +47,7 @@ export class HelmParts implements Helm {
   async plan(request: PartRequest, isPreceded: boolean): Promise<PartPlan> {
     const { objects, foreign, changes } = await this.#planner.plan(
       request,
-      await this.#planner.crdsOf(request),
+      (await this.#planner.crdsOf(request)).applied,
       isPreceded,
     )
     return { objects, foreign, changes }
@@ -72,7 +72,15 @@ export class HelmParts implements Helm {
   async apply(request: PartRequest): Promise<Notes> {
     const { name, skipsWait } = request.part
     await this.#history.unblock(name)
-    const notes = [...(await this.#applyOwn(await this.#planner.crdsOf(request), request.isRollback))]
+    const { applied, left } = await this.#planner.crdsOf(request)
+    const notes = [...(await this.#applyOwn(applied, request.isRollback))]
+    if (left.length > 0)
+      notes.push(
+        `Another Helm release has the CRDs ${listed(
+          left.map((each) => each.name),
+          3,
+        )}, which stay as they are. \`adopt: true\` would overwrite them.`,
+      )
     await this.#dropRemovedApis(name)
     const plan = await this.#planner.plan(request, [], false)
     if (plan.target === undefined) await this.#deploy(request, plan)
@@ -123,7 +131,7 @@ export class HelmParts implements Helm {
   }
 
   async restoreCrds(request: PartRequest): Promise<Notes> {
-    return this.#applyOwn(await this.#planner.crdsOf(request), true)
+    return this.#applyOwn((await this.#planner.crdsOf(request)).applied, true)
   }
 
   async uninstall(name: string): Promise<void> {

@@ -22,13 +22,13 @@ import {
 } from '../../../apps/objects.ts'
 import type { Change, PartPlan, PartRequest } from '../../../apps/ports.ts'
 import { type AppPart, type AppRelease, refused } from '../../../apps/release.ts'
-import { fieldsOf } from '../../../core/model/json.ts'
+import { fieldsOf, itemsOf } from '../../../core/model/json.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import { hasCode } from '../../../errors/index.ts'
 import { sha256 } from '../../../system/sha256.ts'
 import type { AdminApi } from './admin-api.ts'
 import { claimsIn } from './claims.ts'
-import { dryRun, isOwnedBy, type Trial } from './dry-run.ts'
+import { dryRun, isOwnedBy, type Sender, type Trial } from './dry-run.ts'
 import { deploymentAnnotation, HelmHistory } from './helm-history.ts'
 
 export interface PartsInit {
@@ -51,6 +51,12 @@ export interface Plan extends PartPlan {
   readonly ownNamespace: readonly Rendered[]
   /** Objects of the running revision, or of a failed installation, that are to be deleted. */
   readonly pruned: readonly Rendered[]
+}
+
+export interface Crds {
+  readonly applied: readonly Rendered[]
+  /** They belong to another Helm release, such as those of the Traefik of k3s. */
+  readonly left: readonly Rendered[]
 }
 
 /** Renders a part with Helm, and asks the API about each object. The check, the diff and the change all use this. */
@@ -159,10 +165,16 @@ export class Planner {
   }
 
   /** The files in `crds/`, which Helm would create but never upgrade. */
-  async crdsOf({ part, values }: PartRequest): Promise<readonly Rendered[]> {
-    const { helm } = this.#init
-    if (part.skipsCrds || !(await helm.hasCrds(part))) return []
-    return helm.crds(part, values, await this.kubeVersion())
+  async crdsOf({ part, values }: PartRequest): Promise<Crds> {
+    const { api, helm, release } = this.#init
+    const [applied, left]: [Rendered[], Rendered[]] = [[], []]
+    if (part.skipsCrds || !(await helm.hasCrds(part))) return { applied, left }
+    for (const crd of await helm.crds(part, values, await this.kubeVersion())) {
+      const live = release.adopts ? undefined : await api.get(crd, release.namespace)
+      const isForeign = live && belongsToAnother(live, { namespace: release.namespace, part: part.name })
+      void (isForeign ? left : applied).push(crd)
+    }
+    return { applied, left }
   }
 
   /** None for revision 0. */
@@ -263,6 +275,16 @@ export class Planner {
   #digestOf({ values, secrets }: PartRequest): string {
     return sha256(`${this.#init.release.id}\n${secrets}\n${values}`)
   }
+}
+
+/** Unless muster has applied it before. */
+function belongsToAnother(live: Rendered, sender: Sender): boolean {
+  const managers = itemsOf(fieldsOf(live.fields['metadata'])['managedFields'])
+  return (
+    'meta.helm.sh/release-name' in live.annotations &&
+    !isOwnedBy(live, sender) &&
+    !managers.some((each) => fieldsOf(each)['manager'] === 'muster')
+  )
 }
 
 function isChanged({ live, result }: Trial): boolean {
