@@ -4,7 +4,10 @@ import { appLimits } from './limits.ts'
 import { fieldsBelow, type Rendered, titleOf } from './objects.ts'
 
 const valueLengthMax = 160
-const editors = /^kubectl-(edit|set|patch|label|annotate)$/
+const editors = /^kubectl-(edit|set|patch|label|annotate|rollout)$/
+
+/** What `kubectl rollout restart` leaves. */
+const restarted = /^spec\.template\.metadata\.annotations(\.kubectl\.kubernetes\.io\/restartedAt)?$/
 
 /** What the API or Helm writes by itself. */
 const bookkeeping =
@@ -52,7 +55,7 @@ export function manualEditsIn({ fields }: Rendered): readonly string[] {
   return managers
     .filter(({ manager, subresource }) => editors.test(textOf(manager) ?? '') && subresource !== 'status')
     .flatMap(({ fieldsV1 }) => pathsIn(fieldsV1, ''))
-    .filter((path) => !helms.has(path))
+    .filter((path) => !helms.has(path) && !restarted.test(path))
 }
 
 /** The paths in Kubernetes' notation for managed fields, each up to an item that was added whole, or else all. */

@@ -216,8 +216,7 @@ export class HelmProgram {
     ].map((name) => [name, join(home.path, name)] as const)
     const { exitCode, stdout, stderr } = await run([program, ...words, `--namespace=${release.namespace}`], {
       environment: { ...Object.fromEntries(homes), KUBECONFIG: kubeconfig || join(home.path, 'none') },
-      // Helm's timeout applies to each hook and wait.
-      timeoutMs: 300_000 + 4_000 * release.timeoutSeconds,
+      timeoutMs: 1_000 * helmSecondsMax(release),
       outputBytesMax: 64 * 2 ** 20,
       signal,
     })
@@ -228,6 +227,11 @@ export class HelmProgram {
       .join(' ')}\` failed: ${helmError(stderr) || `exit code ${exitCode}`}`.replaceAll(`${home.path}/`, '')
     throw exitCode > 128 ? new Error(detail) : refused(detail)
   }
+}
+
+/** Helm's timeout applies to each hook and wait. */
+export function helmSecondsMax({ timeoutSeconds }: Pick<AppIndex, 'timeoutSeconds'>): number {
+  return 300 + 4 * timeoutSeconds
 }
 
 const historyMax = '--history-max=20'

@@ -40,7 +40,7 @@ export interface SiteSecrets {
   write(namespace: string, secrets: AppSecrets): Promise<void>
   /** Gives those of these Secrets that somebody else had made their values back. */
   restore(namespace: string, names: readonly string[]): Promise<void>
-  /** Deletes those of these Secrets that no Helm release has made its own. */
+  /** Deletes those of these Secrets that no Helm release has made its own. Of somebody else's, only muster's values go. */
   delete(namespace: string, names: readonly string[]): Promise<void>
 }
 

@@ -279,19 +279,30 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
     expect(await app.run(twice + claim('nightly', fails), { timeout: `${60 * timeFactor}s` })).toBe('running')
     expect((await app.rollBack()).step).toBe('running')
     expect(await app.web).toContain('Recreate')
+    await app.kubectl('rollout restart deploy/web')
+    await app.kubectl('rollout pause deploy/web')
+    expect((await app.diff(await app.release(web()))).join().match(/\S+: stays/g)).toEqual([
+      'spec.paused: stays',
+    ])
+    expect(await app.run(broken)).toMatch(/did not stay ready/)
     expect(await app.run(web('', 'paused: true', fails))).toBe('running')
   })
 
-  it('does not wait for a Job that has deleted itself, and fails with one that has failed', async () => {
-    const [app, slowly] = [new App('brief'), { timeout: `${30 * timeFactor}s` }]
+  it('keeps a Job that deletes itself until its result is seen', async () => {
+    const [app, slowly] = [new App('brief'), { timeout: `${60 * timeFactor}s` }]
     const brief = (name: string, annotations = ''): string =>
-      job(name, annotations).replace('spec: {', '$& ttlSecondsAfterFinished: 5,')
-    expect(await app.run(brief('first', fails), slowly)).toMatch(/Job first has failed/)
+      job(name, annotations).replace('spec: {', '$& ttlSecondsAfterFinished: 0,')
+    const ttl = async (name: string): Promise<number> =>
+      Number(await app.kubectl(`get job ${name} -o jsonpath={.spec.ttlSecondsAfterFinished}`))
+    expect([await app.run(brief('first', fails), slowly), await ttl('first')]).toEqual([
+      expect.stringMatching(/Job.*first.*Failed/),
+      0,
+    ])
     const outcome = app.run(brief('load') + broken, slowly)
     await vi.waitUntil(async () => (await app.names('jobs')).includes('load') && app.web, patiently)
-    await app.kubectl('delete job load')
+    expect(await ttl('load')).toBeGreaterThan(60 * timeFactor)
     await app.kubectl('annotate deploy/web fails-')
-    expect(await outcome).toBe('running')
+    expect([await outcome, await ttl('load')]).toEqual(['running', 0])
   })
 
   it('is refused before anything changes, with the option that lets it through', async () => {
@@ -327,20 +338,29 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
   it('goes on, and back, after the cluster has removed an API that it used', async () => {
     const [app, group] = [new App('removed'), 'removed.example.com']
     const beta =
-      ', { name: v1beta1, served: true, storage: false, schema: { openAPIV3Schema: { type: object } } }'
+      ', { name: v1beta1, served: true, storage: false, schema: { openAPIV3Schema: { type: object, properties: { a: { type: string } } } } }'
     const serve = (text: string): Promise<string> => app.kubectl(`apply -f ${app.write('crd.yaml', text)}`)
-    const tills = (version: string, ...names: string[]): string =>
-      names.map((name) => object(`${group}/${version}`, 'Till', name)).join('')
-    const left = (): Promise<string> => app.kubectl(`get tills.${group} -o jsonpath={..metadata.name}`)
+    const till = (version: string, name: string, text = 'old', annotations = ''): string =>
+      object(`${group}/${version}`, 'Till', name, `a: ${text}`, annotations)
+    const left = (): Promise<string> =>
+      app.kubectl(`get tills.${group} -o jsonpath={..metadata.name}/{.items[*].a}`)
     await serve(crd(group, 'a', beta) + crd(`other.${group}`, 'a'))
-    expect(await app.run(tills('v1beta1', 'a', 'b') + object(`other.${group}/v1`, 'Till', 'c'))).toBe(
-      'running',
+    const hook = till(
+      'v1beta1',
+      'hook',
+      'old',
+      'helm.sh/hook: pre-rollback, helm.sh/hook-delete-policy: hook-succeeded',
     )
-    await serve(crd(group, 'a'))
+    const first = ['a', 'b', 'db'].map((name) => till('v1beta1', name)).join('') + hook
+    expect(await app.run(first + object(`other.${group}/v1`, 'Till', 'c'))).toBe('running')
+    const owner = `ownerReferences: [{ apiVersion: ${group}/v1beta1, kind: Till, name: db, uid: "1" }], annotations`
+    await serve(claim('data').replace('annotations', owner) + crd(group, 'a'))
     await app.kubectl(`delete crd tills.other.${group}`)
-    expect(await app.diff(await app.release(tills('v1', 'a')))).toEqual(['prune Till b'])
-    expect([await app.run(tills('v1', 'a')), await left()]).toEqual(['running', 'a'])
-    expect([(await app.rollBack()).step, await left()]).toEqual(['running', 'a b'])
+    const next = `{{ if .Capabilities.APIVersions.Has "${group}/v1" }}\n${till('v1', 'a', 'new')}{{ end }}`
+    const release = await app.release(next, { isChart: true })
+    expect(await app.diff(release)).toEqual(['change Till a; a: old -> new', 'prune Till b', 'keep Till db'])
+    expect([(await app.apply(release)).step, await left()]).toEqual(['running', 'a db/new old'])
+    expect([(await app.rollBack()).step, await left()]).toEqual(['running', 'a b db/old old old'])
   })
 
   it('leaves the CRD of another Helm release alone, unless it adopts it', async () => {
@@ -368,10 +388,22 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
     const [app, workloads] = [new App('replaced'), new KubeWorkloads(api)]
     await app.kubectl('create namespace replaced')
     await app.kubectl('create secret generic db --from-literal=password=old')
+    const data = async (): Promise<unknown> =>
+      JSON.parse(await app.kubectl('get secret db -o jsonpath={.data}'))
+    await workloads.secrets.write('replaced', { db: { data: { extra: btoa('1') } } })
     for (const password of ['new', 'newer'])
       await workloads.secrets.write('replaced', { db: { data: { password: btoa(password) } } })
     await workloads.secrets.restore('replaced', ['db'])
-    expect(await app.kubectl('get secret db -o jsonpath={.data.password}')).toBe(btoa('old'))
+    expect(await data()).toEqual({ password: btoa('old') })
+    await workloads.secrets.write('replaced', {
+      db: { data: { password: btoa('new'), extra: btoa('1') } },
+      own: { data: { a: '' } },
+    })
+    await workloads.secrets.delete('replaced', ['db', 'own'])
+    expect([await data(), await app.names('secrets')]).toEqual([
+      { password: btoa('old') },
+      ['db', 'db-before-muster'],
+    ])
   })
 
   it("gives a Secret its labels and its type, but changes no type of somebody else's", async () => {
@@ -386,11 +418,12 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
     expect(await shown('db')).toBe('Opaque')
     await secrets.write('typed', { db: { data, type, labels: { reload: 'yes' } } })
     expect(await shown('db')).toBe(`${type}{"reload":"yes"}`)
+    await app.kubectl('label secret db by=hand')
     await secrets.write('typed', { db: { data } })
     await app.kubectl('create secret generic other --type=example.com/own --from-literal=a=b')
     await expect(secrets.check('typed', { other: { data, type } })).rejects.toThrow(/immutable/)
     await secrets.write('typed', { other: { data } })
-    expect([await shown('db'), await shown('other')]).toEqual(['Opaque', 'example.com/own'])
+    expect([await shown('db'), await shown('other')]).toEqual(['Opaque{"by":"hand"}', 'example.com/own'])
   })
 
   it('goes on after Helm was killed', async () => {

@@ -92,15 +92,15 @@ muster ${command} --key /run/operator.key`,
 
   it("serves an ISO, whose applications reach the new machine's installer", async () => {
     const [iso, layer] = [join(lab.state.directory, 'apps.iso'), randomBytes(2_000_000)]
-    copyFileSync(lab.state.iso, iso)
+    copyFileSync(join(lab.state.directory, 'muster.iso'), iso)
     const chunks = [{ id: sha256(layer), bytes: layer.length }]
     await appendToIso(iso, { head: { apps: [], image: null }, chunks, read: async () => layer })
-    await lab.insert('m1', iso, 'stick')
+    await lab.insert('m1', iso)
     await shell(
       lab,
       'm1',
-      `until stick=$(blkid -t TYPE=iso9660 -o device | head -n 1 | tr -d 0-9 | grep .); do sleep 1; done
-      cp "$stick" /var/lib/rancher/apps.iso
+      `until drive=$(for each in /dev/sr*; do ! head -c 40000 $each | grep -aq 'muster apps' || echo $each; done | grep .); do sleep 1; done
+      cp "$drive" /var/lib/rancher/apps.iso
       systemd-run -u serving muster netboot /var/lib/rancher/apps.iso --machines 1
       until journalctl -u serving | grep -E 'Waiting for|Failed with'; do sleep 1; done`,
     )

@@ -168,7 +168,7 @@ async function serveIso(invocation: Invocation): Promise<void> {
   const onListening = (): void => {
     say(dhcpLines(lan.address, architecture))
     say(
-      `Serving version ${version} for ${architecture}${apps ? ', with its applications,' : ''} on ${lan.name} (${lan.address}) for ${formatAge(terms.seconds * 1_000)}.`,
+      `Serving version ${version} for ${architecture} on ${lan.name} (${lan.address}) for ${formatAge(terms.seconds * 1_000)}.`,
     )
     say(`Waiting for ${audience(terms)} to boot from the network. Press Ctrl+C to stop.`)
   }

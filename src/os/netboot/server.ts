@@ -202,13 +202,19 @@ class BootServer {
   }
 
   async #sendApps(recipient: string, address: string, response: ServerResponse): Promise<void> {
-    const { apps } = this.#init
+    const { apps, lan } = this.#init
     if (apps === undefined) return void response.writeHead(404).end()
     if (!this.#window.hasServed(recipient, address))
       return void response.writeHead(403).end('it has not got the configuration')
+    const report = (detail: string): void =>
+      this.#init.onMachine({ mac: lan.macOf(address) ?? address, state: 'served', detail })
     this.#apps.running++
     try {
       await pipeline(await sealApps(readPack(apps), recipient), response)
+      report('got the applications')
+    } catch (error) {
+      report(`has not got the applications: ${errorText(error)}`)
+      throw error
     } finally {
       this.#apps.running--
       this.#apps.endedAt = performance.now()

@@ -117,6 +117,7 @@ describe.skipIf(lacking !== '')(`muster netboot ISO${skipNote(lacking)}`, () => 
     expect(on(1, 'curl', '--noproxy', '*', '-siXPOST', `${url}/apps?recipient=age1`)).toContain('403')
     expect(fetchConfig(1)).toBe(config)
     expect(sha256(readFileSync(join(directory, 'apps')))).toBe(sha256(Buffer.concat([headerOf(apps), layer])))
+    await expect.poll(() => server.stderr, patience).toContain(`${macOf(1)}  served: got the applications`)
     expect(fetchConfig(1)).toContain('already got the configuration')
 
     tftp(2, `${media.imageId}/installed/${macOf(2)}`, '224.0.0.1', '4712')

@@ -82,15 +82,14 @@ export class AdminApi {
     return resource && `${group}${place}/${resource.name}/${encodeURIComponent(name)}`
   }
 
-  /** Through whichever version of its group is served. Undefined if it does not exist. */
-  async getInAnyVersion(object: ObjectName, own: string): Promise<Rendered | undefined> {
+  /** The object's own version of the API, or else another that serves its kind. */
+  async servedVersionOf(object: ObjectName): Promise<string | undefined> {
+    if (await this.pathOf(object, '')) return object.apiVersion
     const [group, version] = object.apiVersion.split('/')
     const known =
       version && (await this.find<{ versions: { groupVersion: string }[] }>({ path: `/apis/${group}` }))
-    for (const { groupVersion: apiVersion } of known ? known.versions : []) {
-      const live = await this.get({ ...object, apiVersion }, own)
-      if (live) return live
-    }
+    for (const { groupVersion: apiVersion } of known ? known.versions : [])
+      if (await this.pathOf({ ...object, apiVersion }, '')) return apiVersion
     return undefined
   }
 

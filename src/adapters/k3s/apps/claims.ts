@@ -23,7 +23,9 @@ export async function claimsIn(api: AdminApi, namespaces: readonly string[]): Pr
   const due = claims.flatMap(({ metadata }) => ownersIn(metadata))
   for (const name of due) {
     if (owners.has(idOf(name, ''))) continue
-    const owner = await api.get(name, '')
+    // A reference keeps its version of the API when the cluster drops that.
+    const apiVersion = await api.servedVersionOf(name)
+    const owner = apiVersion === undefined ? undefined : await api.get({ ...name, apiVersion }, '')
     owners.set(idOf(name, ''), owner)
     due.push(...ownersIn(owner?.fields['metadata']))
   }

@@ -29,7 +29,13 @@ type Counts =
 /** A Deployment, StatefulSet or DaemonSet. */
 export interface Workload {
   readonly kind: string
-  readonly metadata: KubeObject['metadata'] & { readonly generation: number }
+  readonly metadata: KubeObject['metadata'] & {
+    readonly generation: number
+    readonly managedFields?: readonly {
+      readonly manager: string
+      readonly fieldsV1?: { readonly 'f:spec'?: { readonly 'f:paused'?: object } }
+    }[]
+  }
   readonly spec: {
     readonly replicas?: number
     readonly paused?: boolean
@@ -42,7 +48,9 @@ export interface Workload {
 }
 
 export function isAvailable({ kind, metadata, spec, status }: Workload): boolean {
-  if (spec.paused) return true
+  // Paused by hand, it would keep the release from taking effect.
+  const pausers = metadata.managedFields?.filter(({ fieldsV1 }) => fieldsV1?.['f:spec']?.['f:paused'])
+  if (spec.paused && pausers?.some(({ manager }) => manager === 'helm')) return true
   const wanted = spec.replicas ?? status.desiredNumberScheduled ?? 0
   const { type, rollingUpdate } = spec.updateStrategy ?? {}
   const updated = status.updatedReplicas ?? status.updatedNumberScheduled ?? 0

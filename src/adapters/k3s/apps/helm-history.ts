@@ -15,6 +15,7 @@ export interface Entry {
 
 export interface Revision {
   readonly manifest: string
+  readonly hooks: readonly string[]
   /** Empty for a revision of plain Helm, or from before 0.5.0. */
   readonly deployment: string
   readonly isServerSide: boolean
@@ -28,7 +29,7 @@ interface Stored {
   readonly info: object
   readonly manifest?: string
   readonly apply_method?: string
-  readonly hooks?: readonly { readonly last_run?: { readonly phase?: string } }[]
+  readonly hooks?: readonly { readonly manifest: string; readonly last_run?: { readonly phase?: string } }[]
   readonly chart: {
     readonly metadata: { readonly annotations?: Readonly<Record<string, string>> }
     readonly files?: readonly { readonly name: string; readonly data: string }[] | null
@@ -90,6 +91,7 @@ export class HelmHistory {
     const deployment = chart.metadata.annotations?.[deploymentAnnotation] ?? ''
     return {
       manifest,
+      hooks: hooks.map((hook) => hook.manifest),
       deployment,
       isServerSide: method === 'ssa',
       hasFailedHook: hooks.some((hook) => hook.last_run?.phase === 'Failed'),
@@ -114,6 +116,14 @@ export class HelmHistory {
   /** Changes what Helm takes for the objects of a revision. */
   setManifest(name: string, revision: number, manifest: string): Promise<void> {
     return this.#amend(name, revision, () => ({ manifest }), {})
+  }
+
+  /** @param manifests in the order of `Revision.hooks`; an empty one drops its hook */
+  setHooks(name: string, revision: number, manifests: readonly string[]): Promise<void> {
+    const change = ({ hooks = [] }: Stored): Partial<Stored> => ({
+      hooks: hooks.flatMap((hook, at) => (manifests[at] ? { ...hook, manifest: manifests[at] } : [])),
+    })
+    return this.#amend(name, revision, change, {})
   }
 
   async #load(name: string, revision: number): Promise<{ path: string; version: unknown; stored: Stored }> {

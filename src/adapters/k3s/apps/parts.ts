@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { literalChart } from '../../../apps/chart.ts'
 import { notAdopted } from '../../../apps/adoption.ts'
 import { manualEditsIn } from '../../../apps/diff.ts'
+import { helmSecondsMax } from '../../../apps/helm.ts'
 import { holdsData, isMarkedKept, preciousIn } from '../../../apps/edits.ts'
 import {
   eventsOf,
@@ -26,7 +27,8 @@ import { type Claims, claimsIn, protect } from './claims.ts'
 import { dryRun, type Trial } from './dry-run.ts'
 import { adoptedFile, HelmHistory } from './helm-history.ts'
 import { mayRecreate, type PartsInit, type Plan, Planner } from './planner.ts'
-import { canHelmWait, untilReady } from './readiness.ts'
+import { canHelmWait, isBriefJob, untilReady, withTtl } from './readiness.ts'
+import { mendRevision } from './removed-apis.ts'
 
 const pollMs = 250
 
@@ -83,7 +85,7 @@ export class HelmParts implements Helm {
       )
     await this.#dropRemovedApis(name)
     const plan = await this.#planner.plan(request, [], false)
-    if (plan.target === undefined) await this.#deploy(request, plan)
+    if (plan.target === undefined) await this.#holdingJobs(plan, (held) => this.#deploy(request, held))
     else {
       notes.push(...(await this.rollback(name, plan.target)))
       if (!skipsWait) await untilReady(this.#init, name, plan.objects)
@@ -101,18 +103,21 @@ export class HelmParts implements Helm {
   async rollback(name: string, revision: number): Promise<Notes> {
     const { api, helm } = this.#init
     await this.#history.unblock(name)
-    await this.#dropRemovedApis(name, revision)
+    const lost = await this.#dropRemovedApis(name, revision)
     const claims = await this.#protect(name)
     await this.#giveBack(name, revision)
     if (revision === 0) return this.#uninstall(name, claims, true).then(() => [])
     const trials: Trial[] = []
     for (const object of await this.#planner.objectsOf(name, revision))
       trials.push(await dryRun(api, object, { namespace: this.#namespace, part: name }))
+    // Unknown fields in a revision that had none are those of a removed API.
+    const { isServerSide: wasStrict } = await this.#history.read(name, revision)
+    const refusals = ['immutable', 'invalid', ...(wasStrict ? ['lenient'] : [])]
     // Such as a claim that has grown, or a CRD whose new version is in use. A custom resource may stand for data.
     const fixed = trials.filter(
       (trial) =>
         trial.live &&
-        ['immutable', 'invalid'].includes(trial.verdict) &&
+        refusals.includes(trial.verdict) &&
         (isCustom(trial.object) || !mayRecreate(trial, claims.owners, this.#namespace)),
     )
     if (fixed.length > 0) {
@@ -125,9 +130,14 @@ export class HelmParts implements Helm {
       trials.filter((each) => !fixed.includes(each)),
       claims,
     )
-    const isServerSide = !trials.some(({ verdict }) => verdict === 'client-side' || verdict === 'lenient')
+    const isServerSide = !trials.some(
+      (each) => !fixed.includes(each) && ['client-side', 'lenient'].includes(each.verdict),
+    )
     await this.#unlessOutage(helm.rollback(name, revision, { isServerSide, skipsHooks: false }))
-    return fixed.map(({ object, message }) => staysNote(object, message))
+    return [
+      ...fixed.map(({ object, message }) => staysNote(object, message)),
+      ...lost.map((each) => `${titleOf(each)} cannot go back: the cluster no longer serves its kind.`),
+    ]
   }
 
   async restoreCrds(request: PartRequest): Promise<Notes> {
@@ -138,6 +148,25 @@ export class HelmParts implements Helm {
     await this.#history.unblock(name)
     await this.#dropRemovedApis(name)
     await this.#uninstall(name, await this.#protect(name), false)
+  }
+
+  /** A Job that deletes itself takes its result along, and Helm would wait for it in vain. So it stays during the work. */
+  async #holdingJobs(plan: Plan, work: (plan: Plan) => Promise<void>): Promise<void> {
+    const { api, release } = this.#init
+    const seconds = helmSecondsMax(release) + release.timeoutSeconds
+    const brief = plan.objects.filter((each) => isBriefJob(each, seconds))
+    try {
+      await work({
+        ...plan,
+        objects: plan.objects.map((each) => (brief.includes(each) ? withTtl(each, seconds) : each)),
+      })
+    } finally {
+      for (const job of brief) {
+        const { ttlSecondsAfterFinished } = fieldsOf(job.fields['spec'])
+        // Otherwise it only goes later.
+        await api.patch(job, this.#namespace, { spec: { ttlSecondsAfterFinished } }).catch(() => undefined)
+      }
+    }
   }
 
   async #deploy({ part, values }: PartRequest, plan: Plan): Promise<void> {
@@ -161,9 +190,11 @@ export class HelmParts implements Helm {
     const waits = !part.skipsWait && (await canHelmWait(this.#init, trials))
     const isServerSide = !part.isClientSide && !trials.some(({ verdict }) => verdict === 'client-side')
     const how = { isInstall, waits, isServerSide, skipsHooks: part.skipsHooks === true }
+    const timesOutAt = performance.now() + 1_000 * this.#init.release.timeoutSeconds
     await this.#patiently(part.name, trials, () => helm.deploy(part, values, chart, how)).catch(
       async (error: unknown) => {
-        if (!waits || !hasCode(error, 'ERR_APP_REFUSED') || !(await this.#holdsBackHook(part, plan)))
+        const hasWaited = waits && performance.now() >= timesOutAt
+        if (!hasWaited || !hasCode(error, 'ERR_APP_REFUSED') || !(await this.#holdsBackHook(part, plan)))
           throw error
         const advice = `If its pods need the hook that runs after them, set \`wait: false\` for the part ${part.name}`
         throw refused(`${String((error as MusterError).details['detail'])}. ${advice}`)
@@ -246,13 +277,18 @@ export class HelmParts implements Helm {
     return notes
   }
 
-  /** Helm does nothing with a release whose records name a version of an API that the cluster no longer serves. */
-  async #dropRemovedApis(name: string, target = 0): Promise<void> {
+  /** Returns what the target revision has lost. */
+  async #dropRemovedApis(name: string, target = 0): Promise<readonly Rendered[]> {
     const last = (await this.#history.list(name)).at(-1)?.revision ?? 0
-    for (const revision of new Set([await this.#history.running(name), last, target])) {
-      const served = await this.#planner.asServed(await this.#planner.objectsOf(name, revision))
-      if (served) await this.#history.setManifest(name, revision, yamlOf(served))
+    const lost = new Map<number, readonly Rendered[]>()
+    for (const revision of new Set([await this.#history.running(name), last, target].filter(Boolean))) {
+      const objects = await this.#planner.objectsOf(name, revision)
+      lost.set(
+        revision,
+        await mendRevision({ ...this.#init, history: this.#history }, { name, revision, objects }),
+      )
     }
+    return lost.get(target) ?? []
   }
 
   /** Marks what must not be pruned, also in revisions that muster has not made. */

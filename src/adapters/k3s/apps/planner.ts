@@ -18,7 +18,6 @@ import {
   type Rendered,
   titleOf,
   without,
-  writable,
 } from '../../../apps/objects.ts'
 import type { Change, PartPlan, PartRequest } from '../../../apps/ports.ts'
 import { type AppPart, type AppRelease, refused } from '../../../apps/release.ts'
@@ -30,6 +29,7 @@ import type { AdminApi } from './admin-api.ts'
 import { claimsIn } from './claims.ts'
 import { dryRun, isOwnedBy, type Sender, type Trial } from './dry-run.ts'
 import { deploymentAnnotation, HelmHistory } from './helm-history.ts'
+import { asServed } from './removed-apis.ts'
 
 export interface PartsInit {
   readonly api: AdminApi
@@ -80,17 +80,14 @@ export class Planner {
     const running = await this.#history.running(part.name)
     const last = entries.at(-1)?.status === 'uninstalled' ? undefined : entries.at(-1)
     const recorded = await this.objectsOf(part.name, running || (last?.revision ?? 0))
-    const before = (await this.asServed(recorded)) ?? recorded
+    const before = await asServed(api, recorded)
     const target = request.isRollback ? await this.#revisionWith(request) : undefined
     const early = await this.#try(crds, undefined)
-    const isEarly =
-      isPreceded ||
-      before !== recorded ||
-      early.some(isChanged) ||
-      /^(pending-|uninstalling)/.test(last?.status ?? '')
+    const isEarly = isPreceded || early.some(isChanged) || /^(pending-|uninstalling)/.test(last?.status ?? '')
+    // Until its record is mended, Helm renders a release with a removed API only as an installation.
     const rendering =
       target === undefined
-        ? await this.#render(request, running === 0, isEarly)
+        ? await this.#render(request, running === 0 || before !== recorded, isEarly)
         : { objects: await this.objectsOf(part.name, target), chart: {} }
     const ownNamespace = rendering.objects.filter((each) => isOwnNamespace(each, namespace))
     const objects =
@@ -159,7 +156,7 @@ export class Planner {
   async planRemoval(name: string): Promise<readonly Change[]> {
     const { api, namespaces, release } = this.#init
     const recorded = await this.objectsOf(name, (await this.#history.list(name)).at(-1)?.revision ?? 0)
-    const objects = (await this.asServed(recorded)) ?? recorded
+    const objects = await asServed(api, recorded)
     const dropped = await this.#dropped(objects, objects, (await claimsIn(api, namespaces)).owners)
     return dropped.map(({ action, object }) => changeOf(action, object, release.namespace))
   }
@@ -185,22 +182,6 @@ export class Planner {
     const objects = this.#manifests.get(digest) ?? (await this.#init.helm.read(manifest, name))
     this.#manifests.set(digest, objects)
     return objects
-  }
-
-  /** With the live object, if any, in place of each whose version of the API is gone. Undefined if none is gone. */
-  async asServed(objects: readonly Rendered[]): Promise<readonly Rendered[] | undefined> {
-    const { api, release } = this.#init
-    const kindOf = ({ apiVersion, kind }: Rendered): string => `${apiVersion} ${kind}`
-    const gone = new Set<string>()
-    for (const [kind, object] of new Map(objects.map((each) => [kindOf(each), each])))
-      if ((await api.pathOf(object, '')) === undefined) gone.add(kind)
-    if (gone.size === 0) return undefined
-    const served: Rendered[] = []
-    for (const object of objects) {
-      const found = gone.has(kindOf(object)) ? await api.getInAnyVersion(object, release.namespace) : object
-      if (found) served.push(found === object ? object : writable(found))
-    }
-    return served
   }
 
   /** Throws ERR_NOT_READY while the API is down. */

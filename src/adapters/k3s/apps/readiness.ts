@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isHook, type Rendered, titleOf } from '../../../apps/objects.ts'
+import { isHook, objectOf, type Rendered, titleOf, withFields } from '../../../apps/objects.ts'
 import { mountedClaims } from '../../../apps/pod-needs.ts'
 import { refused } from '../../../apps/release.ts'
 import { fieldsOf, itemsOf } from '../../../core/model/json.ts'
@@ -10,20 +10,27 @@ import { KubeWorkloads } from './workloads.ts'
 
 const pollMs = 1_000
 
-/** Helm would wait in vain for a pod on an absent node, a claim that no pod mounts yet, or a Job that has deleted itself. */
-export async function canHelmWait({ api, release }: PartsInit, trials: readonly Trial[]): Promise<boolean> {
+/** Helm would wait in vain for a pod on an absent node, or for a claim that no pod mounts yet. */
+export async function canHelmWait({ api }: PartsInit, trials: readonly Trial[]): Promise<boolean> {
   const sent = trials.filter(({ object }) => !isHook(object))
   const mounted = new Set(sent.flatMap(({ object }) => mountedClaims(object)))
   const isIdle = ({ object, live }: Trial): boolean =>
     object.kind === 'PersistentVolumeClaim' &&
     !mounted.has(object.name) &&
     fieldsOf(live?.fields['status'])['phase'] !== 'Bound'
-  const isBrief = ({ object }: Trial): boolean =>
-    object.kind === 'Job' &&
-    Number(fieldsOf(object.fields['spec'])['ttlSecondsAfterFinished'] ?? Infinity) < release.timeoutSeconds
-  if (sent.some(isIdle) || sent.some(isBrief)) return false
+  if (sent.some(isIdle)) return false
   const hasSets = sent.some(({ object }) => object.kind === 'DaemonSet' || object.kind === 'StatefulSet')
   return !hasSets || (await new KubeWorkloads(api).absentNodes()).length === 0
+}
+
+/** Whether it deletes itself sooner than this after its end. Helm watches a hook from its start. */
+export function isBriefJob(object: Rendered, seconds: number): boolean {
+  const { ttlSecondsAfterFinished: ttl } = fieldsOf(object.fields['spec'])
+  return object.kind === 'Job' && !isHook(object) && typeof ttl === 'number' && ttl < seconds
+}
+
+export function withTtl({ fields }: Rendered, ttlSecondsAfterFinished: number): Rendered {
+  return objectOf(withFields(fields, ['spec'], { ttlSecondsAfterFinished }))
 }
 
 /** Waits where Helm does not. Throws ERR_APP_REFUSED after the release's timeout. */

@@ -1,15 +1,20 @@
 import { keepAnnotation } from '../../../apps/edits.ts'
 import type { SiteSecrets } from '../../../apps/ports.ts'
 import type { AppSecret, AppSecrets } from '../../../apps/secrets.ts'
+import { fieldsOf } from '../../../core/model/json.ts'
 import type { AdminApi } from './admin-api.ts'
+
+type Texts = AppSecret['data']
+type FieldSet = Readonly<Record<string, unknown>>
 
 interface Live {
   readonly metadata: {
-    readonly annotations?: Readonly<Record<string, string>>
-    readonly managedFields?: readonly { readonly manager: string }[]
+    readonly labels?: Texts
+    readonly annotations?: Texts
+    readonly managedFields?: readonly { readonly manager: string; readonly fieldsV1?: FieldSet }[]
   }
   readonly type: string
-  readonly data?: AppSecret['data']
+  readonly data?: Texts
 }
 
 interface Writing {
@@ -23,12 +28,30 @@ function pathOf(namespace: string, name: string): string {
   return `/api/v1/namespaces/${namespace}/secrets/${encodeURIComponent(name)}`
 }
 
+function bare(name: string): object {
+  return { apiVersion: 'v1', kind: 'Secret', metadata: { name } }
+}
+
 function copyOf(name: string): string {
   return `${name.slice(0, 230)}-before-muster`
 }
 
-function managersOf(live: Live | undefined): readonly string[] {
-  return live?.metadata.managedFields?.map(({ manager }) => manager) ?? []
+/** Those entries of the map at this path that are not muster's alone. */
+function othersIn(live: Live | undefined, ...path: readonly string[]): Texts {
+  const below = (top: unknown, prefix: string): FieldSet =>
+    path.reduce((fields, key) => fieldsOf(fields[prefix + key]), fieldsOf(top))
+  const isOwn = (key: string): boolean =>
+    live?.metadata.managedFields
+      ?.flatMap(({ manager, fieldsV1 }) => (`f:${key}` in below(fieldsV1, 'f:') ? manager : []))
+      .join() === 'muster'
+  return Object.fromEntries(Object.entries(below(live, '') as Texts).filter(([key]) => !isOwn(key)))
+}
+
+function isShared(live: Live): boolean {
+  return (
+    Object.keys(othersIn(live, 'data')).length > 0 ||
+    !live.metadata.managedFields?.some(({ manager }) => manager === 'muster')
+  )
 }
 
 export class KubeSecrets implements SiteSecrets {
@@ -59,14 +82,19 @@ export class KubeSecrets implements SiteSecrets {
       })
     for (const [name, secret] of Object.entries(secrets)) {
       const { live, body, recreates } = await this.#writing(namespace, name, secret)
-      const { data = {} } = live ?? {}
-      const overwrites = Object.entries(data).some(([key, value]) => (secret.data[key] ?? value) !== value)
-      if (overwrites && !managersOf(live).includes('muster')) {
-        const copy = { apiVersion: 'v1', kind: 'Secret', metadata: { name: copyOf(name) }, data }
-        await this.#api.apply(pathOf(namespace, copyOf(name)), copy)
+      const path = pathOf(namespace, name)
+      const others = othersIn(live, 'data')
+      if (Object.entries(others).some(([key, value]) => (secret.data[key] ?? value) !== value)) {
+        const data = { ...(await this.#find(namespace, copyOf(name)))?.data, ...others }
+        await this.#api.apply(pathOf(namespace, copyOf(name)), { ...bare(copyOf(name)), data })
       }
-      if (recreates) await this.#api.find({ path: pathOf(namespace, name), method: 'DELETE' })
-      await this.#api.apply(pathOf(namespace, name), body)
+      if (recreates) await this.#api.find({ path, method: 'DELETE' })
+      await this.#api.apply(path, body)
+      const metadata = {
+        labels: othersIn(live, 'metadata', 'labels'),
+        annotations: othersIn(live, 'metadata', 'annotations'),
+      }
+      if (recreates) await this.#api.send({ path, method: 'PATCH', body: { metadata } })
     }
   }
 
@@ -84,26 +112,29 @@ export class KubeSecrets implements SiteSecrets {
 
   async delete(namespace: string, names: readonly string[]): Promise<void> {
     for (const name of names) {
-      const live = await this.#find(namespace, name)
-      if (live && live.metadata.annotations?.['meta.helm.sh/release-name'] === undefined)
-        await this.#api.find({ path: pathOf(namespace, name), method: 'DELETE' })
+      await this.restore(namespace, [name])
+      const [live, path] = [await this.#find(namespace, name), pathOf(namespace, name)]
+      if (live === undefined || live.metadata.annotations?.['meta.helm.sh/release-name'] !== undefined)
+        continue
+      await (isShared(live)
+        ? this.#api.apply(path, { ...bare(name), type: live.type })
+        : this.#api.find({ path, method: 'DELETE' }))
     }
   }
 
-  /** Only a Secret that nobody else has written to is made again, since the site folder has all that is in it. */
+  /** Only a Secret with nobody else's values is made again, since the site folder has all that is in it. */
   async #writing(
     namespace: string,
     name: string,
     { data, type: given, labels }: AppSecret,
   ): Promise<Writing> {
     const live = await this.#find(namespace, name)
-    const managers = managersOf(live)
-    const isOwn = managers.length > 0 && managers.every((each) => each === 'muster')
+    const isOwn = live !== undefined && !isShared(live)
     const usual = 'tls.crt' in data && 'tls.key' in data ? 'kubernetes.io/tls' : 'Opaque'
     const type = given ?? (live && !isOwn ? live.type : usual)
     // It may replace one that a part has dropped.
     const metadata = { name, labels, annotations: { [keepAnnotation]: 'keep' } }
-    const body = { apiVersion: 'v1', kind: 'Secret', metadata, type, data }
+    const body = { ...bare(name), metadata, type, data }
     return { live, body, recreates: isOwn && live?.type !== type }
   }
 

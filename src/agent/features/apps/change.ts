@@ -278,7 +278,11 @@ export class Change {
     const { workloads, time } = this.#init
     const { namespace, wanted, running, touched, installed, message, lastApplied } = this.#record
     const [tried, secrets] = [await secretsOf(this.#record, wanted), await secretsOf(this.#record, running)]
-    await workloads.secrets.write(namespace, secrets)
+    for (const [name, secret] of Object.entries(secrets))
+      await workloads.secrets.write(namespace, { [name]: secret }).catch((error: unknown) => {
+        if (!isRefusal(error)) throw error
+        return this.#note([`Secret ${name} cannot go back, and stays as it is: ${causeOf(error)}.`])
+      })
     await workloads.secrets.restore(
       namespace,
       Object.keys(tried).filter((name) => !Object.hasOwn(secrets, name)),

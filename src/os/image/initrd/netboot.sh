@@ -50,7 +50,9 @@ open_network() {
   fi
   echo "$standing" >"$state/netboot"
   mkdir -p "$state/medium"
-  mount -t tmpfs -o mode=0700,size=75% medium "$state/medium"
+  # The installer needs a quarter of a small machine's memory, and no more on a large one.
+  read -r _ kib _ </proc/meminfo
+  mount -t tmpfs -o "mode=0700,size=$((kib > 3145728 ? kib - 786432 : kib * 3 / 4))k" medium "$state/medium"
   mkdir "$state/medium/muster"
   tell "downloading the image from $server"
   for file in manifest.json manifest.sig loader.efi installed.efi recovery.efi root.img; do
