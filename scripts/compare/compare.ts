@@ -167,6 +167,8 @@ function isIntended({ place, path, from, to }: Difference, isChart: boolean): bo
   }
   if (path.endsWith('.imagePullPolicy')) return to === 'IfNotPresent'
   if (path.startsWith('spec.persistentVolumeClaimRetentionPolicy')) return to === 'Retain'
+  // A chart that renders its CRDs only while they are missing has Helm prune them in an upgrade.
+  if (path === '') return to === true && /^(upgrade|rollback) \S+\/customresourcedefinitions\//.test(place)
   if (/\/(persistentvolume(claim)?s|namespaces|customresourcedefinitions|secrets)\/[^/ ]+ /.test(place)) {
     if (path === 'metadata.annotations.helm.sh/resource-policy') return to === 'keep'
     if (path === 'metadata.annotations.helm.sh/hook-delete-policy') return to === 'never'
