@@ -1,9 +1,9 @@
 import { netbootLimits } from '../../api/netboot-limits.ts'
 import type { NetbootResource, NetbootTerms } from '../../api/netboot-resources.ts'
-import type { PackPlace } from '../../apps/iso-pack.ts'
 import type { NetbootOptions } from '../../client/types.ts'
 import { counted, formatAge } from '../../core/status/phrases.ts'
 import { errorText } from '../../errors/index.ts'
+import type { BootServerInit } from '../../os/netboot/server.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf, rootOf } from '../agent-access.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
@@ -193,14 +193,14 @@ async function appsToServe(
   iso: string,
   config: string,
   say: (line: string) => void,
-): Promise<PackPlace | undefined> {
-  const { appsOnMedia, areAppsFor } = await import('../../apps/iso-pack.ts')
+): Promise<BootServerInit['apps']> {
+  const { appsOnMedia, areAppsFor, readPack } = await import('../../apps/iso-pack.ts')
   const apps = await appsOnMedia(iso)
   if (apps === undefined) return undefined
   const { networkIdOf } = await import('../../client/apps/delivery.ts')
   const { parseFolderConfig } = await import('../../client/folder/tokens.ts')
   const token = parseFolderConfig('site.yaml', config)?.token
-  if (await areAppsFor(token === undefined ? '' : networkIdOf(token), apps)) return apps
+  if (await areAppsFor(token === undefined ? '' : networkIdOf(token), apps)) return () => readPack(apps)
   say(`warning: the applications of ${iso} are for another site than this configuration, and are not served`)
   return undefined
 }

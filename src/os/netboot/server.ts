@@ -3,7 +3,6 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
 import type { NetbootMachine, NetbootTerms } from '../../api/netboot-resources.ts'
-import { type PackPlace, readPack } from '../../apps/iso-pack.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
 import { isCode } from '../../system/files.ts'
 import { netbootFile } from '../model/layout.ts'
@@ -26,7 +25,8 @@ export interface BootServerInit {
   readonly lan: Lan
   readonly image: BootImage
   readonly config: string
-  readonly apps?: PackPlace | undefined
+  /** Reads the applications of the ISO. */
+  readonly apps?: (() => AsyncIterable<Uint8Array>) | undefined
   readonly terms: NetbootTerms
   /** Addresses that get no configuration. Requests of pods come from those of their nodes. */
   readonly barred: readonly string[]
@@ -210,7 +210,7 @@ class BootServer {
       this.#init.onMachine({ mac: lan.macOf(address) ?? address, state: 'served', detail })
     this.#apps.running++
     try {
-      await pipeline(await sealApps(readPack(apps), recipient), response)
+      await pipeline(await sealApps(apps(), recipient), response)
       report('got the applications')
     } catch (error) {
       report(`has not got the applications: ${errorText(error)}`)
