@@ -404,6 +404,10 @@ ${object('v1', 'Secret', 'db', 'data: { password: "{{ if $old }}{{ $old.data.pas
       { password: btoa('old') },
       ['db', 'db-before-muster'],
     ])
+    await app.kubectl('patch secret db -p {"stringData":{"password":"latest"}}')
+    await workloads.secrets.write('replaced', { db: { data: { extra: btoa('1') } } })
+    await workloads.secrets.delete('replaced', ['db'])
+    expect(await data()).toEqual({ password: btoa('latest') })
   })
 
   it("gives a Secret its labels and its type, but changes no type of somebody else's", async () => {

@@ -100,13 +100,12 @@ export class KubeSecrets implements SiteSecrets {
 
   async restore(namespace: string, names: readonly string[]): Promise<void> {
     for (const name of names) {
-      const copy = await this.#find(namespace, copyOf(name))
-      if (copy)
-        await this.#api.find({
-          path: pathOf(namespace, name),
-          method: 'PATCH',
-          body: { data: copy.data ?? {} },
-        })
+      const { data: copied = {} } = (await this.#find(namespace, copyOf(name))) ?? {}
+      // What somebody has written since is newer than the copy.
+      const others = othersIn(await this.#find(namespace, name), 'data')
+      const data = Object.fromEntries(Object.entries(copied).filter(([key]) => !Object.hasOwn(others, key)))
+      if (Object.keys(data).length > 0)
+        await this.#api.find({ path: pathOf(namespace, name), method: 'PATCH', body: { data } })
     }
   }
 
