@@ -9,6 +9,7 @@ import type { BackupList } from '../../src/api/resources.ts'
 import { newNetwork, newOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
+import type { Finished } from '../../src/lab/run.ts'
 import { pings, realK3s, type Said, until } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import {
@@ -117,12 +118,12 @@ describe('a site of three servers', () => {
     expect((await succeeds(lab, 'h1', printConfig)).stdout).toContain('token: muster')
     await whole(lab)
     const interrupted = muster(lab, 'h1', [...restore!, '--yes'])
-    await until(
-      lab,
-      'the restore has begun',
-      120,
-      (said) => said.get('h1')?.note.startsWith('restoring') === true,
-    )
+    let ended: Finished | undefined
+    void interrupted.then((finished) => (ended = finished))
+    await until(lab, 'the restore has begun', 120, (said) => {
+      expect(ended, 'the command has ended before the power fails').toBeUndefined()
+      return said.get('h1')?.note.startsWith('restoring') === true
+    })
     await lab.cutPower('h1')
     await interrupted
     await lab.start('h1')

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { appendToIso } from '../../src/apps/iso-pack.ts'
 import { machineMac } from '../../src/lab/vm/addresses.ts'
+import { updateVmState } from '../../src/lab/vm/state.ts'
 import { addMachine } from '../../src/lab/vm/up.ts'
 import { sha256 } from '../../src/system/sha256.ts'
 import { watchConsole } from './support/console.ts'
@@ -104,6 +105,14 @@ muster ${command} --key /run/operator.key`,
       systemd-run -u serving muster netboot /var/lib/rancher/apps.iso --machines 1
       until journalctl -u serving | grep -E 'Waiting for|Failed with'; do sleep 1; done`,
     )
+    // Above 3 GiB, the initrd sizes its download area by another rule.
+    await addMachine(lab.name, false)
+    updateVmState(lab.name, (state) => ({
+      ...state,
+      machines: state.machines.map((each) =>
+        each.name === 'm4' ? { ...each, settings: { ...state.settings, memoryMiB: 4_096 } } : each,
+      ),
+    }))
     const installing = await powerOn('m4', 'PXE')
     const log = await installing(/muster install: (done|.*ERR_)|this boot has failed/, 400)
     expect(log).toMatch(/copying the applications[^]*muster install: done/)
