@@ -10,7 +10,7 @@ import { useRestic } from './application/database.ts'
 import * as faults from './application/fault-steps.ts'
 import { createHelloSite } from './application/hello.ts'
 import { adoptDatabase, supplyImagesAlone } from './application/other-apps.ts'
-import { installFromMedia } from './application/release-steps.ts'
+import { installFromMedia, installFromNetwork } from './application/release-steps.ts'
 
 const nodes = Number(process.env['MUSTER_TEST_NODES'] ?? 2)
 const kept = process.env['MUSTER_TEST_KEEP']
@@ -31,7 +31,9 @@ afterAll(async () => {
 })
 
 const steps: Record<string, (lab: Lab) => Promise<void>> = {
-  'comes with the ISO': installFromMedia,
+  ...(nodes > 1
+    ? { 'comes with the ISO, by network boot': installFromNetwork }
+    : { 'comes with the ISO': installFromMedia }),
   'may have images alone': supplyImagesAlone,
   'adopts a StatefulSet, and rolls it back': adoptDatabase,
   'survives a power cut during helm upgrade': faults.cutDuringHelm,

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
+import { rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { appsOnMedia, copyApps } from '../../../src/apps/iso-pack.ts'
 import { isFinal } from '../../../src/apps/record.ts'
+import { address4Of } from '../../../src/lab/addresses.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import type { LabHost } from '../../../src/lab/state.ts'
 import { smallBase } from '../../support/small-base.ts'
@@ -27,18 +29,46 @@ import {
 // What happens to the application of hello.ts.
 
 /** Does to these hosts' disks what the installer does with the ISO's applications. */
-export async function copyFromIso(lab: Lab, hosts: readonly LabHost[]): Promise<void> {
+async function copyFromIso(lab: Lab, hosts: readonly LabHost[]): Promise<void> {
   const apps = await appsOnMedia(join(folderOf(lab), 'out/muster.iso'))
   for (const { root } of hosts) await copyApps(apps!, root)
 }
 
+/** Does what the initrd and the installer do in a network boot. Each host is served by the next one. */
+async function copyFromBootServer(lab: Lab, hosts: readonly LabHost[]): Promise<void> {
+  for (const [at, { name, root }] of hosts.entries()) {
+    const server = hosts[(at + 1) % hosts.length]!
+    const [url, path] = [`http://${address4Of(server.index)}:4712`, join(root, 'apps.pack')]
+    const mac = String.raw`$(ip link show eth0 | awk '/ether/ { print $2 }')`
+    await Promise.all([
+      succeed(lab, 'muster netboot out/muster.iso --machines 1 --interface eth0', server.name),
+      succeed(
+        lab,
+        `until curl -so /dev/null --noproxy '*' ${url}; do sleep 1; done
+        muster machine fetch-config --apps ${path} ${url} ${mac} >/dev/null`,
+        name,
+      ),
+    ])
+    await copyApps({ path, offset: 0, bytes: statSync(path).size }, root)
+    rmSync(path)
+  }
+}
+
+export function installFromMedia(lab: Lab): Promise<void> {
+  return install(lab, copyFromIso)
+}
+
+export function installFromNetwork(lab: Lab): Promise<void> {
+  return install(lab, copyFromBootServer)
+}
+
 /** No command reaches the site. */
-export async function installFromMedia(lab: Lab): Promise<void> {
+async function install(lab: Lab, copy: typeof copyFromIso): Promise<void> {
   createFolder(lab, await smallBase(lab.state.directory, { version: '1' }))
   writeHello(lab, '1.0.0')
   await follow(lab, 'Build a release')
   await follow(lab, 'Install it with the machines')
-  await copyFromIso(lab, lab.hosts)
+  await copy(lab, lab.hosts)
   const { step, message } = await helloUntil(lab, (item) => isFinal(item.step))
   assert.equal(step, 'running', message)
   await printsSoon(lab, `${inNotes} '/busybox seq 1000 >/data/rows; echo written'`, /written/)
