@@ -21,6 +21,7 @@ const file = vi.hoisted(() => ({ id: 'ab'.repeat(32), opened: {} }))
 vi.mock('../../src/client/backups.ts', async (original) => ({
   ...(await original<object>()),
   openBackup: async () => file.opened,
+  uploadBackup: async () => file.id,
 }))
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-recovery-'))
@@ -329,6 +330,24 @@ describe('muster restore', () => {
   const manifest = { clusterId, epoch: 0, takenAt: 1, k3sVersion: '', encryptsSecrets: true, isPinned: true }
   file.opened = { id: file.id, manifest, plan: { body: { spec: defaultSpec, operatorKey: key.publicKey } } }
   const request = { serial: 7, first: idOf('a'), backup: file.id, newKeys: false }
+
+  it('goes on if a node that looked unreachable is back when it signs', async () => {
+    file.opened = { ...file.opened, keyFor: async () => '' }
+    const siteWith = (c: Partial<RecoveryNode>) =>
+      siteOf([node('a', { isReady: true }), node('b'), node('c', c)])
+    const session = new Reporter(siteWith(off))
+    session.poll = (read) => read()
+    session.onRequest = () => {
+      session.site = siteWith({})
+      throw new MusterError('ERR_ORDER_REFUSED', { detail: `number ${session.requests.length}` })
+    }
+    await expect(restore(session, '', {})).rejects.toThrow('number 2')
+    const requests = session.requests as { signed: string }[]
+    expect(requests.map(({ signed }) => Buffer.from(signed, 'hex').includes(idOf('c')))).toEqual([
+      true,
+      false,
+    ])
+  })
 
   it('does not ignore --rekey while the same backup is restored without it', async () => {
     const session = new Reporter(siteOf([node('a')], { epoch: 1, phase: 'granted', request }), false)

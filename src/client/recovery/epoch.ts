@@ -63,7 +63,27 @@ export async function restore(
   await review(session, site, { ...intent, action: 'restore' }, describeOutdated(outdated))
   await uploadBackup(session, path)
   await withdrawOutdated(session, site.history, outdated)
-  return followWithVolumes(session, (await begin(session, site, intent)).site, options)
+  return followWithVolumes(session, (await beginWithReturned(session, site, intent)).site, options)
+}
+
+/** A busy node can look unreachable for a moment. Its return changes nothing that was confirmed, if the source is a file. */
+async function beginWithReturned(
+  session: Session,
+  site: RecoveryResource,
+  intent: Omit<Intent, 'action'>,
+): Promise<Submitted> {
+  try {
+    return await begin(session, site, intent)
+  } catch (error) {
+    if (!hasCode(error, 'ERR_ORDER_REFUSED')) throw error
+    const now = await session.call('GET /v1/recovery')
+    const absent = new Set(absentNodes(site).map(({ nodeId }) => nodeId))
+    const back = now.items.filter((node) => absent.has(node.nodeId) && isHere(site, node))
+    if (back.length === 0) throw error
+    session.emit({ type: 'recovering', message: `${namesOf(back)} can be reached again` })
+    const items = site.items.map((node) => back.find(({ nodeId }) => nodeId === node.nodeId) ?? node)
+    return beginWithReturned(session, { ...site, items }, intent)
+  }
 }
 
 /** New machines bootstrap an empty cluster first. Throws ERR_RECOVERY_REFUSED if they are too few for that. */
