@@ -35,6 +35,8 @@ export interface AppItem {
   readonly running: AppVersion | null
   /** What a rollback goes to. */
   readonly previous: AppVersion | null
+  /** Digest of the site's values and secrets for the wanted version. Omitted before 0.5.0. */
+  readonly settings?: string | undefined
   /** Whether the latest request is a rollback. */
   readonly isRollback: boolean
   /** The registry tag that the site follows; may be empty. */

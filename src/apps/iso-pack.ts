@@ -1,5 +1,7 @@
+import { ftruncateSync, writeSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { openFile } from '../system/disposable.ts'
 import { makeDirectory, readPart } from '../system/files.ts'
 import { openPack, type PackContent, streamPack, writeStream } from './pack.ts'
 import { appPaths } from './places.ts'
@@ -21,6 +23,12 @@ export async function appendToIso(iso: string, content: PackContent, signal?: Ab
   await using head = await open(iso, 'r+')
   await head.write(`muster apps ${offset} ${size - offset}`.padEnd(pointer.bytes), pointer.offset)
   await head.sync()
+}
+
+export function removeFromIso({ path, offset }: PackPlace): void {
+  using iso = openFile(path, 'r+')
+  ftruncateSync(iso.fd, offset)
+  writeSync(iso.fd, ''.padEnd(pointer.bytes), pointer.offset)
 }
 
 /** A part of a file or a device. */

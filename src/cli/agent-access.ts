@@ -29,34 +29,40 @@ export function remoteSocketOf(flags: FlagValues): string | undefined {
   return flags.text('socket') ?? (root === undefined ? undefined : join(root, defaultSocket))
 }
 
-/** One client per command, so that it logs in and asks for the passphrase only once. */
-const clients = new WeakMap<Invocation, MusterClient>()
+/** Those of each command line, by host. */
+const clients = new WeakMap<object, Map<string | undefined, MusterClient>>()
 
 /** The client for the agent of this machine, of the site folder, or of the machine that `--host` names. */
 export async function clientOf(invocation: Invocation): Promise<MusterClient> {
   const { MusterClient } = await import('../client/client.ts')
   const remote = await siteSocketOf(invocation)
-  const known = clients.get(invocation)
+  const { command, host, flags, terminal, line, site } = invocation
+  const known = clients.get(line)?.get(host)
   if (known !== undefined) return known
-  const { command, host, flags, terminal } = invocation
   // For a command about a machine, `--key` is a public key for images.
   const key = subjectOf(command, flags) === 'agent' ? flags.text('key') : undefined
   if (key !== undefined) reportExposure(terminal, key, 'sign requests with it')
-  const client = new MusterClient({
+  const nameOfSite = async (): Promise<string> =>
+    site?.settings().name ??
+    (await import('../client/operator.ts')).inspectToken(await client.token(optionsOf(invocation))).name
+  const client: MusterClient = new MusterClient({
     host,
     remote,
     socket: host === undefined ? socketPathOf(invocation) : remoteSocketOf(flags),
     key: () => operatorKeyPath(invocation),
     passphrase: (path) => sharedPassphraseOf(invocation, path),
-    confirm: (review) => confirmSigning(remote ? { ...invocation, host: remote.path } : invocation, review),
+    confirm: (review) =>
+      confirmSigning(remote ? { ...invocation, host: remote.path } : invocation, review, nameOfSite),
     onSshOutput: (text) => void terminal.stderr.write(text),
   })
-  clients.set(invocation, client)
+  clients.set(line, new Map(clients.get(line)).set(host, client))
   return client
 }
 
 export async function closeClientOf(invocation: Invocation): Promise<void> {
-  await clients.get(invocation)?.close()
+  const open = clients.get(invocation.line)?.values() ?? []
+  clients.delete(invocation.line)
+  for (const client of open) await client.close()
   await closeSiteSocket(invocation)
 }
 

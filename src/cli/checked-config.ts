@@ -1,13 +1,11 @@
-import { resolve } from 'node:path'
 import { MusterError } from '../errors/index.ts'
 import { exposureOf } from '../system/files.ts'
 import { readGivenBytes, savedText } from '../system/saved-text.ts'
-import type { Terminal } from './command.ts'
-import { siteOf } from './site-defaults.ts'
+import type { Invocation, Terminal } from './command.ts'
 
 /**
  * Reads a cloud-config and checks that a machine can apply it, or that an agent alone can, which reads less of it. Throws
- * ERR_CONFIG_UNREADABLE, ERR_CONFIG_INVALID, ERR_SITE_PENDING.
+ * ERR_CONFIG_UNREADABLE, ERR_CONFIG_INVALID.
  */
 export async function checkedConfig(
   path: string,
@@ -23,10 +21,30 @@ export async function checkedConfig(
   const errors = diagnostics.filter(({ severity }) => severity === 'error')
   for (const each of diagnostics) stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
   if (errors.length > 0) throw new MusterError('ERR_CONFIG_INVALID', { count: errors.length })
-  const site = siteOf(terminal)
-  if (site?.path('config') === resolve(path))
-    await (await import('./site-updates.ts')).checkInstallable(site, terminal)
   return saved.text
+}
+
+/** The configuration for install media. In the folder of a site that runs, its machines only join. Throws ERR_SITE_PENDING too. */
+export async function mediaConfig({ site, terminal }: Invocation, path: string): Promise<string> {
+  const text = await checkedConfig(path, terminal)
+  return site === undefined ? text : (await import('./site-updates.ts')).forMedia(site, text, terminal)
+}
+
+/** Puts a configuration into an ISO. Applications come with the key to their site's secrets, so another site gets none. */
+export async function injectInto(
+  iso: string,
+  config: string,
+  output: string,
+  { stderr }: Terminal,
+): Promise<void> {
+  const { injectConfig } = await import('../os/image/inject.ts')
+  const { appsOnMedia, areAppsFor, removeFromIso } = await import('../apps/iso-pack.ts')
+  const { networkOfConfig } = await import('../client/folder/tokens.ts')
+  const apps = await appsOnMedia(iso)
+  const isForeign = apps !== undefined && !(await areAppsFor(networkOfConfig(config), apps))
+  injectConfig(iso, config, output, (path) => isForeign && removeFromIso({ ...apps, path }))
+  if (isForeign)
+    stderr.write('warning: the applications of that ISO are for another site, and are left out\n')
 }
 
 /** Checks a configuration against the image of an ISO. Throws ERR_USAGE, ERR_IMAGE_UNKNOWN. */

@@ -60,6 +60,12 @@ export interface Command {
   readonly isPerNode?: true
   /** It may remove an operator key, which a site folder must follow. */
   readonly removesKeys?: true
+  /** It reads the site folder, although it needs no agent and takes no default from there. */
+  readonly usesSite?: true
+  /** It decides itself what to take from Git, so the folder is not synchronised for it. */
+  readonly opensSite?: true
+  /** It may be meant for another cluster with the site's token, which the folder then stays with. */
+  readonly replacesCluster?: true
   /** `--host` may be repeated. */
   readonly takesHosts?: true
   /** Other names: of earlier releases, or of Kairos. A remote machine gets the first, so every release must know it. */
@@ -85,6 +91,8 @@ export interface Terminal {
 
 /** A command as it was called. */
 export interface Invocation {
+  /** The same object for all that one command line does, so that it logs in and asks for a passphrase only once. */
+  readonly line: object
   readonly command: Command
   readonly words: readonly string[]
   readonly flags: FlagValues
@@ -122,6 +130,10 @@ export class FlagValues {
     return new FlagValues(new Map(this.#values).set(name, [value].flat()))
   }
 
+  without(...names: readonly string[]): FlagValues {
+    return new FlagValues(new Map([...this.#values].filter(([name]) => !names.includes(name))))
+  }
+
   isSet(name: string): boolean {
     return this.#values.has(name)
   }
@@ -137,6 +149,11 @@ export const outputFlag: Readonly<Record<'output', Flag>> = {
     default: 'table',
     summary: 'output format',
   },
+}
+
+/** Flag of every command that applies what a site folder has. */
+export const forceFlag: Readonly<Record<'force', Flag>> = {
+  force: { type: 'boolean', summary: 'overwrite changes that this copy of the site folder has not seen' },
 }
 
 /** Flag of every command that inspects the machine itself. */

@@ -32,6 +32,7 @@ import { recoveryCommands } from './commands/recovery.ts'
 import { recoveryKeyCommand } from './commands/recovery-key.ts'
 import { relayCommands } from './commands/relay.ts'
 import { rolloutCommands } from './commands/rollout.ts'
+import { siteCommands } from './commands/site.ts'
 import { specCommands } from './commands/spec.ts'
 import { statusCommands } from './commands/status.ts'
 import { tokenCommands } from './commands/token.ts'
@@ -93,6 +94,7 @@ export const sections: readonly Section[] = [
     'Set up a site',
     initCommand,
     isoCommand,
+    ...siteCommands,
     configInitCommand,
     ...tokenCommands,
     ...keyCommands,

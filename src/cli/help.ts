@@ -43,7 +43,7 @@ Back up and recover:
   recovery-key  Print the key that unlocks a node's encrypted disk
 
 Set up a site:
-  init          Create the folder that holds a site
+  init, site    Create the folder that holds a site; share it, upgrade its OS
   token, key    Create, show or rotate the network token; manage operator keys
   iso, image    Make the site's ISO; build, push or inspect OS images
   netboot       Install machines over the network, from an ISO or from a node

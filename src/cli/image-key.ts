@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { isOwnFile } from '../client/folder/site-folder.ts'
 import { MusterError } from '../errors/index.ts'
 import type { Invocation, Terminal } from './command.ts'
 import { readIfPossible } from '../system/files.ts'
@@ -31,7 +32,10 @@ export async function imageKeyPath(
   const given = flags.text('key') ?? site?.existing('imageKey')
   if (given === undefined && site !== undefined)
     throw new MusterError('ERR_SITE_IMAGE_KEY', { path: site.path('imageKey') })
-  const cached = [imageCache, '.cache/image'].map((each) => join(each, 'signing.key')).find(existsSync)
+  // Machines would trust whoever has left a key here.
+  const cached = [imageCache, '.cache/image']
+    .map((each) => join(each, 'signing.key'))
+    .find((each) => isOwnFile(each) && isOwnFile(dirname(each)))
   const path = given ?? cached ?? userKeyPath(terminal)
   const isNew = mayCreate && given === undefined && !existsSync(path)
   if (isNew) makeOutput(dirname(path), terminal)

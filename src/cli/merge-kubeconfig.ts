@@ -1,6 +1,8 @@
+import { networkOfFolder } from '../client/folder/cluster.ts'
 import { mergeKubeconfig } from '../client/merge-kubeconfig.ts'
 import { inspectToken } from '../client/operator.ts'
 import { shellWord } from '../client/ssh/shell-word.ts'
+import { MusterError } from '../errors/index.ts'
 import { clientOf, optionsOf } from './agent-access.ts'
 import type { Invocation } from './command.ts'
 
@@ -12,6 +14,12 @@ export async function mergeSiteKubeconfig(invocation: Invocation, kubeconfig: st
   // muster 0.1.0 does not report its token.
   const token = await client.token(optionsOf(invocation)).catch(() => undefined)
   invocation.signal.throwIfAborted()
+  const { site } = invocation
+  if (site !== undefined && (networkOfFolder(site) ?? networkId) !== networkId)
+    throw new MusterError('ERR_SITE_CLUSTER', {
+      name: site.settings().name,
+      detail: 'this node belongs to another',
+    })
   const name = (token && inspectToken(token).name.replaceAll(/[^\p{L}\p{N}._]+/gu, '-')) || 'muster'
   const { path, context, previous } = await mergeKubeconfig(kubeconfig, { name, networkId }, environment)
   stderr.write(`kubectl uses the context ${context} in ${path}. Try: kubectl get nodes\n`)

@@ -42,20 +42,33 @@ export function operatorKeyPath({ flags }: Invocation): string {
  * A request that discards data is always shown, and needs an answer or `--yes`.
  */
 export async function confirmSigning(
-  { host, flags, terminal: { stdin, stderr }, signal }: Invocation,
+  invocation: Invocation,
   { action, text }: SigningReview,
+  nameOfSite: () => Promise<string>,
 ): Promise<boolean> {
+  const { host, flags, terminal } = invocation
+  const { stdin, stderr } = terminal
   const discards = ['restore', 'recover', 'rekey', 'heal', 'volume'].includes(action)
   if (host === undefined && !discards) return true
-  stderr.write(text)
+  // muster 0.1.0 does not report its token, which has the name.
+  const name = await nameOfSite().catch(() => '')
+  const { printable } = await import('../client/review.ts')
+  stderr.write(name === '' ? text : `Site:        ${printable(name)}\n${text}`)
   if (discards && flags.isSet('yes')) return true
   if (discards && stdin.isTTY !== true)
     throw usage('cannot ask for confirmation without a terminal: pass --yes')
   if (stdin.isTTY !== true || (action !== 'admit' && action !== 'settings' && !discards)) return true
+  return isAnsweredYes(invocation, discards ? 'Continue?' : 'Sign this?')
+}
+
+export async function isAnsweredYes(
+  { terminal: { stdin, stderr }, signal }: Invocation,
+  question: string,
+): Promise<boolean> {
   const { createInterface } = await import('node:readline')
   const lines = createInterface({ input: stdin, terminal: false, signal })
   try {
-    stderr.write(discards ? 'Continue? [y/N] ' : 'Sign this? [y/N] ')
+    stderr.write(`${question} [y/N] `)
     const answer = await new Promise<string>((resolve) =>
       lines.once('line', resolve).once('close', () => resolve('')),
     )

@@ -1,3 +1,4 @@
+import type { SiteFolder } from '../client/folder/site-folder.ts'
 import { type ExitCode, MusterError } from '../errors/index.ts'
 import { closeClientOf } from './agent-access.ts'
 import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
@@ -5,7 +6,7 @@ import { type Command, type Invocation, subjectOf, type Terminal } from './comma
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
 import { isForSite, nodeNameOf } from './site-access.ts'
-import { inSite, runInSite, siteOf } from './site-defaults.ts'
+import { siteOf, usesSite } from './site-defaults.ts'
 import { folded } from '../terminal/table.ts'
 import { describeErrno } from '../errors/errno.ts'
 
@@ -31,7 +32,9 @@ export async function runCommandLine(
       return wantsHelp ? 0 : 2
     }
     commandName = found.command.path.join(' ')
-    const site = siteOf(terminal)
+    const namesHost =
+      found.command.subject !== undefined && Boolean(hosts[0] ?? terminal.environment['MUSTER_HOST'])
+    const site = usesSite(found.command, namesHost) ? siteOf(terminal) : undefined
     const { words: given, flags } = parseCommand(
       found.command,
       found.rest,
@@ -42,18 +45,17 @@ export async function runCommandLine(
       terminal.stdout.write(fittedHelp(commandHelp(found.command), terminal.stdout.columns))
       return 0
     }
-    const typed = { command: found.command, words: given, flags, terminal, signal, commands }
-    const invocation = inSite(typed, site)
+    const invocation = { line: {}, command: found.command, words: given, flags, terminal, signal, commands }
     if (flags.text('root') === '' && [...destructive, 'install'].includes(found.command.path.join(' ')))
       throw usage('--root needs a value (DIR)')
     if (hosts.length > 1 && !found.command.takesHosts) throw usage('--host is given twice')
-    if (hosts.length > 1) return await runCommand({ ...invocation, hosts })
+    if (hosts.length > 1) return await runCommand({ ...invocation, hosts }, site)
     const host = hostOf(found.command, given, hosts[0], terminal)
     const { path, aliases } = found.command
-    return await dispatch({ ...invocation, ...(host !== undefined && { host }) }, [
-      ...(aliases?.[0] ?? path),
-      ...found.rest,
-    ])
+    const remoteWords = [...(aliases?.[0] ?? path), ...found.rest]
+    return await runCommand({ ...invocation, ...(host !== undefined && { host }) }, site, (each) =>
+      dispatch(each, remoteWords),
+    )
   } catch (error) {
     return report(error, terminal, commandName)
   }
@@ -66,28 +68,28 @@ async function dispatch(invocation: Invocation, argv: readonly string[]): Promis
   const subject = subjectOf(command, flags)
   if (site !== undefined && host === undefined && command.isPerNode && subject === command.subject) {
     const { askForNode } = await import('./site-node.ts')
-    return connected(invocation, async () =>
-      dispatch({ ...invocation, host: await askForNode(invocation, site) }, argv),
-    )
+    return dispatch({ ...invocation, host: await askForNode(invocation, site) }, argv)
   }
-  if (host === undefined || subject === 'agent') return runCommand(invocation)
+  if (host === undefined || subject === 'agent') return runHere(invocation)
   if (site === undefined) return (await import('./remote.ts')).runRemote(host, invocation, argv)
   const { runOnNode } = await import('./site-node.ts')
-  return connected(invocation, () => runOnNode(invocation, site, nodeNameOf(host), argv))
+  return runOnNode(invocation, site, nodeNameOf(host), argv)
 }
 
-function runCommand(invocation: Invocation): Promise<ExitCode> {
-  const { command, site } = invocation
-  return connected(invocation, () =>
-    site === undefined ? command.run(invocation) : runInSite(invocation, site),
-  )
+async function runHere(invocation: Invocation): Promise<ExitCode> {
+  return (await invocation.command.run(invocation)) ?? 0
 }
 
-/** Does some work, and closes the connections that it has opened. */
-async function connected(invocation: Invocation, work: () => Promise<ExitCode | void>): Promise<ExitCode> {
+/** Runs a command, in a site folder if there is one, and closes the connections that it has opened. */
+async function runCommand(
+  invocation: Invocation,
+  site: SiteFolder | undefined,
+  run: (invocation: Invocation) => Promise<ExitCode> = runHere,
+): Promise<ExitCode> {
   const { host, signal } = invocation
   try {
-    return (await work()) ?? 0
+    if (site === undefined) return await run(invocation)
+    return await (await import('./site-run.ts')).runInSite(invocation, site, run)
   } catch (error) {
     // The client rejects with the signal's reason. ^C also kills ssh, whose failure would only confuse.
     if (signal.aborted && (error === signal.reason || host !== undefined)) return 1

@@ -5,8 +5,9 @@ import { nodeDomain } from '../core/model/node-names.ts'
 import { type Invocation, subjectOf } from './command.ts'
 import { passphraseOf } from './operator-key.ts'
 
-const sockets = new WeakMap<Invocation, Promise<SiteSocket>>()
-const passphrases = new WeakMap<Invocation['flags'], Map<string, string>>()
+// These last for one command line, which `Invocation.line` stands for.
+const sockets = new WeakMap<object, Map<string | undefined, Promise<SiteSocket>>>()
+const passphrases = new WeakMap<object, Map<string, string>>()
 
 /** The way to the site of this folder, for a command that names no other agent. `--host` may name one of its nodes. */
 export async function siteSocketOf(invocation: Invocation): Promise<SiteSocket | undefined> {
@@ -27,27 +28,34 @@ export function nodeNameOf(host: string): string {
   return host.replace(`.${nodeDomain}`, '')
 }
 
-/** One for each command. It connects when it is first used. */
+/** One for each node of a command. It connects when it is first used. */
 export function openSiteSocket(
   invocation: Invocation,
   folder: SiteFolder,
   node?: string,
 ): Promise<SiteSocket> {
-  const socket = sockets.get(invocation) ?? createSocket(invocation, folder, node)
-  sockets.set(invocation, socket)
+  const open = sockets.get(invocation.line) ?? new Map<string | undefined, Promise<SiteSocket>>()
+  const socket = open.get(node) ?? createSocket(invocation, folder, node)
+  sockets.set(invocation.line, open.set(node, socket))
   return socket
 }
 
 export async function closeSiteSocket(invocation: Invocation): Promise<void> {
-  await (await sockets.get(invocation)?.catch(() => undefined))?.close()
+  const open = sockets.get(invocation.line)?.values() ?? []
+  sockets.delete(invocation.line)
+  for (const socket of open) await (await socket.catch(() => undefined))?.close()
 }
 
 /** The key both opens the session and signs, and its passphrase is asked for once. */
 export async function sharedPassphraseOf(invocation: Invocation, path: string): Promise<string> {
-  const known = passphrases.get(invocation.flags) ?? new Map<string, string>()
-  const passphrase = known.get(resolve(path)) ?? (await passphraseOf(invocation, path))
-  passphrases.set(invocation.flags, known.set(resolve(path), passphrase))
+  const passphrase =
+    passphrases.get(invocation.line)?.get(resolve(path)) ?? (await passphraseOf(invocation, path))
+  rememberPassphrase(invocation, path, passphrase)
   return passphrase
+}
+
+export function rememberPassphrase({ line }: Invocation, path: string, passphrase: string): void {
+  passphrases.set(line, new Map(passphrases.get(line)).set(resolve(path), passphrase))
 }
 
 async function createSocket(
@@ -62,6 +70,8 @@ async function createSocket(
   return new SiteSocket({
     folder,
     node,
+    takesOtherCluster: invocation.command.replacesCluster === true,
+    print: (line) => void invocation.terminal.stderr.write(`${line}\n`),
     key: async () => (await readOperatorKey(path)).open(() => sharedPassphraseOf(invocation, path)),
     environment: invocation.terminal.environment,
   })

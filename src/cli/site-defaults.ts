@@ -1,7 +1,7 @@
 import { SiteFolder } from '../client/folder/site-folder.ts'
 import { orElse } from '../core/model/or-else.ts'
-import { type ExitCode, usage } from '../errors/index.ts'
-import { type Invocation, subjectOf, type Terminal } from './command.ts'
+import { usage } from '../errors/index.ts'
+import type { Command, Invocation, Terminal } from './command.ts'
 
 /** The site folder that $MUSTER_SITE names, or the one around the working directory. An empty variable means none. */
 export function siteOf({ environment }: Terminal): SiteFolder | undefined {
@@ -14,26 +14,29 @@ export function siteOf({ environment }: Terminal): SiteFolder | undefined {
   return site
 }
 
+/** Throws ERR_USAGE outside a site folder. */
+export function folderOf({ site }: Invocation): SiteFolder {
+  if (site === undefined) throw usage('run this command in a site folder, which `muster init` creates')
+  return site
+}
+
+/** Any other command never sees the folder, so it cannot use what has not been checked. */
+export function usesSite(command: Command, namesHost: boolean): boolean {
+  const inputs = [...Object.values(command.flags ?? {}), ...(command.positionals ?? [])]
+  return (
+    namesHost ||
+    command.subject === 'agent' ||
+    (command.usesSite ?? command.isPerNode) ||
+    inputs.some(({ inSite }) => inSite)
+  )
+}
+
 /** Gives the flags that were left out their values from the site folder. */
-export function inSite(invocation: Invocation, site: SiteFolder | undefined): Invocation {
-  if (site === undefined) return invocation
+export function inSite(invocation: Invocation, site: SiteFolder): Invocation {
   let { flags } = invocation
   for (const [name, flag] of Object.entries(invocation.command.flags ?? {})) {
     const value = flags.isSet(name) ? undefined : flag.inSite?.(site, invocation.flags)
     if (value !== undefined) flags = flags.with(name, value)
   }
   return { ...invocation, flags, site }
-}
-
-/** Runs a command, and then lets the folder follow a change of the token or a key, also one that was interrupted earlier. */
-export async function runInSite(invocation: Invocation, site: SiteFolder): Promise<ExitCode | void> {
-  const { command, flags } = invocation
-  if (subjectOf(command, flags) !== 'agent') return command.run(invocation)
-  if (command.removesKeys) await (await import('./site-updates.ts')).noteChange(invocation, site)
-  try {
-    return await command.run(invocation)
-  } finally {
-    if (site.existing('pending') !== undefined)
-      await (await import('./site-updates.ts')).updateSite(invocation, site)
-  }
 }

@@ -1,8 +1,11 @@
 import { resolve } from 'node:path'
-import { isTokenOf, voucherIn } from '../client/folder/config.ts'
-import type { SiteFolder } from '../client/folder/site-folder.ts'
-import { readPending, usableConfig, writePending } from '../client/folder/tokens.ts'
+import { hasCluster, networkOfFolder } from '../client/folder/cluster.ts'
+import { isTokenOf, voucherIn, withNewerVoucher } from '../client/folder/config.ts'
+import { configDigests, noteSeen } from '../client/folder/seen.ts'
+import { layout, type SiteFolder } from '../client/folder/site-folder.ts'
+import { networkOfConfig, readPending, usableConfig, writePending } from '../client/folder/tokens.ts'
 import { updateFolder } from '../client/folder/update.ts'
+import { joinOnly, withoutJoinDelay } from '../config/index.ts'
 import { messageOf, MusterError } from '../errors/index.ts'
 import { clientOf, optionsOf } from './agent-access.ts'
 import type { Invocation, Terminal } from './command.ts'
@@ -40,6 +43,26 @@ export async function updateSite(invocation: Invocation, site: SiteFolder): Prom
       `warning: the token in this folder may be out of date, until \`muster status\` succeeds here.${reason}`,
     )
   }
+}
+
+/** The site's configuration as the folder would have it. This copy has seen it now. */
+export async function forFolder(site: SiteFolder, text: string): Promise<string> {
+  // The shell has emptied the file that this is printed to.
+  const subject = site.text(layout.config) === '' ? 'config' : 'printed'
+  await noteSeen(site, subject, configDigests(text)).catch(() => undefined)
+  return withNewerVoucher(site, withoutJoinDelay(text))
+}
+
+/** A configuration as new machines get it. That of another site stays as it is. Throws ERR_SITE_PENDING. */
+export async function forMedia(site: SiteFolder, text: string, terminal: Terminal): Promise<string> {
+  const network = networkOfConfig(text)
+  if (network !== '' && network !== networkOfFolder(site)) return text
+  if (network !== '') await checkInstallable(site, terminal)
+  if (!hasCluster(site)) return text
+  terminal.stderr.write(
+    `${site.settings().name} runs, so these machines only join it, and never bootstrap a cluster of their own.\n`,
+  )
+  return joinOnly(text)
 }
 
 /** Checks that a machine could join with the folder's configuration. Throws ERR_SITE_PENDING. */

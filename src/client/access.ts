@@ -111,13 +111,26 @@ export async function unblock(session: Session, names: readonly string[]): Promi
   return changeAccess(session, key, current, { unblocked })
 }
 
-export async function setAdmission(session: Session, admission: Admission): Promise<ChangeResult> {
+export async function setAdmission(
+  session: Session,
+  admission: Admission,
+  takesOver = false,
+): Promise<ChangeResult> {
   const { key, current } = await begin(session)
   // The new join tickets replace those of the nodes, and a new node trusts only nodes that its token's key admitted.
-  if (admission !== 'open' && !(await isTokenKey(key, current)))
+  const isOtherKey = admission !== 'open' && !(await isTokenKey(key, current))
+  if (isOtherKey && !(takesOver && current.level >= 5))
     throw new MusterError('ERR_NOT_TOKEN_KEY', { key: current.tokenKey?.slice(0, 12) ?? '' })
   const tickets = await ticketsOfMembers(session, { ...current, admission })
-  return changeAccess(session, key, current, { admission }, { tickets })
+  const result = await changeAccess(session, key, current, { admission }, { tickets })
+  if (!isOtherKey) return result
+  const { publicKey } = await key.open(current.operators)
+  await pollAccess(session, ({ tokenKey }) => tokenKey === publicKey)
+  session.warn(
+    'not-token-key',
+    'new machines need a token that names your key now. Earlier install media cannot join.',
+  )
+  return result
 }
 
 export async function createVoucher(
@@ -311,6 +324,6 @@ function findOperatorKey(wanted: string, operators: readonly string[]): string |
   return known.length === 1 ? known[0] : undefined
 }
 
-async function publicKeyOf(keyOrPath: string): Promise<string> {
+export async function publicKeyOf(keyOrPath: string): Promise<string> {
   return /^[0-9a-f]{64}$/.test(keyOrPath) ? keyOrPath : (await readOperatorKey(keyOrPath)).publicKey
 }

@@ -45,6 +45,7 @@ import type { SpecChange } from './spec-changes.ts'
 import { readDestination } from './ssh/destination.ts'
 import { RemoteAgent } from './ssh/remote-agent.ts'
 import type {
+  AdmissionOptions,
   AppChangeOptions,
   AppOptions,
   BackupConfigOptions,
@@ -263,9 +264,9 @@ export class MusterClient {
   }
 
   /** Sets the admission policy. `approve` and `voucher` also admit the current nodes, which needs `confirm`. */
-  async setAdmission(admission: Admission, options?: RequestOptions): Promise<ChangeResult> {
+  async setAdmission(admission: Admission, options?: AdmissionOptions): Promise<ChangeResult> {
     const { setAdmission } = await import('./access.ts')
-    return setAdmission(this.#session(options), admission)
+    return setAdmission(this.#session(options), admission, options?.takesOver)
   }
 
   /** Signs a permission for up to N machines to join, and returns its text. */

@@ -1,5 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
+import { parse, stringify } from 'yaml'
+import { fieldsOf } from '../core/model/json.ts'
 import { orElse } from '../core/model/or-else.ts'
 import { MusterError, usage } from '../errors/index.ts'
 import { readIfThere } from '../system/files.ts'
@@ -9,6 +11,13 @@ import type { KubeconfigOptions, KubeconfigResult } from './types.ts'
 
 /** Names that k3s always puts into the certificate of its API. */
 const localNames = ['localhost', '127.0.0.1', '::1']
+
+/** All that is taken from a node. Other fields could name programs to run and files to send. */
+export const takenFields: Readonly<Record<'cluster' | 'user' | 'context', readonly string[]>> = {
+  cluster: ['server', 'tls-server-name', 'certificate-authority-data'],
+  user: ['client-certificate-data', 'client-key-data'],
+  context: ['cluster', 'user', 'namespace'],
+}
 
 export async function readKubeconfig(
   session: Session,
@@ -24,15 +33,36 @@ export async function readKubeconfig(
   const tunnel =
     server === undefined && through === undefined ? await tunnelFor(session, kubeconfig) : undefined
   const url = (server ?? tunnel)?.url
-  const text =
-    url === undefined
-      ? kubeconfig
-      : kubeconfig.replaceAll(/^(\s*server:\s*)\S+$/gm, (_, label: string) => `${label}${url}`)
+  const text = withoutExtras(kubeconfig, url)
   return {
     kubeconfig: text.endsWith('\n') ? text : `${text}\n`,
     expiresAt: expiryOf(kubeconfig),
     tunnel: tunnel?.command,
   }
+}
+
+/** @param server replaces the node's address of the API */
+function withoutExtras(text: string, server: string | undefined): string {
+  const given = fieldsOf(orElse(() => parse(text) as unknown, undefined))
+  const pick = (from: unknown, keys: readonly string[]): Record<string, unknown> =>
+    Object.fromEntries(
+      Object.entries(fieldsOf(from)).filter(
+        ([key, value]) => keys.includes(key) && typeof value === 'string',
+      ),
+    )
+  const taken = Object.entries(given).flatMap(([key, value]): [string, unknown][] => {
+    const kind = key.slice(0, -1) as keyof typeof takenFields
+    if (key === 'preferences') return [[key, {}]]
+    if (!Object.hasOwn(takenFields, kind) || !Array.isArray(value))
+      return Object.entries(pick({ [key]: value }, ['apiVersion', 'kind', 'current-context']))
+    const own = kind === 'cluster' && server !== undefined ? { server } : {}
+    const entries = value.map((entry) => ({
+      [kind]: { ...pick(fieldsOf(entry)[kind], takenFields[kind]), ...own },
+      ...pick(entry, ['name']),
+    }))
+    return [[key, entries]]
+  })
+  return stringify(Object.fromEntries(taken), { lineWidth: 0, indentSeq: false, compat: 'yaml-1.1' })
 }
 
 /** The kubeconfig of a running `muster connect`, which has its local port. Empty if there is none yet. */

@@ -1,12 +1,13 @@
-import { mkdir, readlink, realpath, rm, stat, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readlink, realpath, rm, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { delimiter, dirname, join, resolve } from 'node:path'
 import { type Document, isMap, isSeq, parse, parseDocument } from 'yaml'
 import { messageOf, MusterError } from '../errors/index.ts'
-import { exists, isCode, unlessMissing, writeDurably } from '../system/files.ts'
+import { exists, isCode, isFile, unlessMissing, writeDurably } from '../system/files.ts'
 import type { Environment } from '../system/proxy.ts'
 import { readSavedText } from '../system/saved-text.ts'
 import { giveToSudoUser } from '../system/sudo-user.ts'
+import { takenFields } from './kubeconfig.ts'
 
 const kinds = ['cluster', 'user', 'context'] as const
 type Kind = (typeof kinds)[number]
@@ -14,14 +15,9 @@ type Fields = Readonly<Record<string, unknown>>
 type Entry = { readonly name?: string } & Partial<Record<Kind, Fields>>
 type Kubeconfig = Partial<Record<`${Kind}s`, readonly Entry[] | null>> & { 'current-context'?: string }
 
-/** All that is taken from a node. Other fields could name programs to run and files to send. */
-const takenFields = {
-  cluster: ['server', 'tls-server-name', 'certificate-authority-data'],
-  user: ['client-certificate-data', 'client-key-data'],
-} as const
-
 interface OwnFile {
   readonly path: string
+  readonly isPresent: boolean
   readonly text: string
   readonly document: Document
   readonly data: Kubeconfig
@@ -45,45 +41,67 @@ export async function mergeKubeconfig(
 ): Promise<MergedKubeconfig> {
   const files = await Promise.all(pathsOf(environment).map(readOwnFile))
   const mark = `muster/${site.networkId.slice(0, 16)}`
-  const markedIn = ({ data }: OwnFile): string | undefined =>
-    data.clusters?.find(({ cluster }) => JSON.stringify(cluster?.['extensions'] ?? []).includes(mark))?.name
-  const target = files.find(markedIn) ?? files.find(({ text }) => text !== '') ?? files[0]!
-  const name = markedIn(target) ?? freeName(site.name, files)
   const given = parse(kubeconfig) as Kubeconfig
-  const taken = (kind: keyof typeof takenFields): Fields =>
+  const taken = (kind: Kind): Fields =>
     Object.fromEntries(takenFields[kind].map((key) => [key, given[`${kind}s`]?.[0]?.[kind]?.[key]]))
+  // kubectl writes what is new to the first file that exists, and of two entries with one name it reads the first.
+  const usual = files.find(({ isPresent }) => isPresent) ?? files.at(-1)!
+  const fileWith = (kind: Kind, name: string): OwnFile | undefined =>
+    files.find(({ data }) => data[`${kind}s`]?.some((entry) => entry.name === name))
+  const marked = files.flatMap((file) =>
+    (file.data.clusters ?? []).flatMap(({ name, cluster }) =>
+      name && hasMark(cluster, mark) ? { file, name } : [],
+    ),
+  )
+  const read = marked.find(
+    ({ file, name }) => fileWith('cluster', name) === file && (fileWith('user', name) ?? file) === file,
+  )
+  const { file: target, name } = read ?? { file: marked[0]?.file ?? usual, name: freeName(site.name, files) }
   const extensions = [{ name: mark, extension: { provider: 'muster' } }]
-  setFields(target, 'cluster', name, { ...taken('cluster'), ...(!markedIn(target) && { extensions }) })
-  setFields(target, 'user', name, taken('user'))
+  if (read === undefined) setFields(target, 'cluster', name, { extensions })
+  for (const each of read ? marked : [...marked, { file: target, name }])
+    for (const kind of ['cluster', 'user'] as const) setFields(each.file, kind, each.name, taken(kind))
   // The user may have renamed the context, or given it a namespace.
-  const known = files
-    .flatMap(({ data }) => data.contexts ?? [])
+  const contexts = files.flatMap(({ data }) => data.contexts ?? [])
+  const known = contexts
+    .filter((entry) => contexts.find((each) => each.name === entry.name) === entry)
     .find(({ context }) => context?.['cluster'] === name && context['user'] === name)?.name
   const context = known ?? freeName(name, files, ['context'])
   if (known === undefined) setFields(target, 'context', context, { cluster: name, user: name })
-  const deciding = files.find((file) => file === target || file.data['current-context'])!
   const previous = files.map(({ data }) => data['current-context']).find(Boolean)
-  deciding.document.set('current-context', context)
-  for (const file of new Set([target, deciding])) await writeOwnFile(file, environment)
-  return { path: target.path, context, previous: previous === context ? undefined : previous }
+  const isSwitched = previous !== context
+  if (isSwitched) usual.document.set('current-context', context)
+  for (const file of new Set([target, ...marked.map((each) => each.file), ...(isSwitched ? [usual] : [])]))
+    await writeOwnFile(file, environment)
+  return { path: target.path, context, previous: isSwitched ? previous : undefined }
+}
+
+function hasMark(cluster: Fields | undefined, mark: string): boolean {
+  return [cluster?.['extensions']].flat().some((each) => (each as Entry | undefined)?.name === mark)
 }
 
 function pathsOf(environment: Environment): readonly string[] {
   const named = (environment['KUBECONFIG'] ?? '').split(delimiter).filter(Boolean)
-  return named.length > 0 ? [...new Set(named)] : [join(environment['HOME'] || homedir(), '.kube', 'config')]
+  return named.length > 0
+    ? [...new Set(named.map((path) => resolve(path)))]
+    : [join(environment['HOME'] || homedir(), '.kube', 'config')]
 }
 
 function freeName(wanted: string, files: readonly OwnFile[], among: readonly Kind[] = kinds): string {
   const entries = files.flatMap(({ data }) => among.flatMap((kind) => data[`${kind}s`] ?? []))
-  const names = new Set(entries.map(({ name }) => name))
+  // A context may name a user that is missing, and must not get the site's key.
+  const named = files
+    .flatMap(({ data }) => data.contexts ?? [])
+    .flatMap(({ context }) => among.map((kind) => context?.[kind]))
+  const names = new Set([...entries.map(({ name }) => name), ...named])
   let name = wanted
   for (let count = 2; names.has(name); count++) name = `${wanted}-${count}`
   return name
 }
 
-function setFields({ document, data }: OwnFile, kind: Kind, name: string, fields: Fields): void {
+function setFields({ document }: OwnFile, kind: Kind, name: string, fields: Fields): void {
   const list = `${kind}s` as const
-  const entries = data[list] ?? []
+  const entries = (document.toJS() as Kubeconfig)[list] ?? []
   const index = entries.findIndex((entry) => entry.name === name)
   if (entries.length === 0) document.set(list, document.createNode([]))
   if (index === -1) document.addIn([list], document.createNode({ name, [kind]: fields }))
@@ -112,7 +130,8 @@ async function readOwnFile(path: string): Promise<OwnFile> {
     const isList = (list: unknown): boolean => !list || (isSeq(list) && list.items.every(isMap))
     if (!isMap(document.contents) || !kinds.every((kind) => isList(document.get(`${kind}s`))))
       throw new Error('it is not a kubeconfig')
-    return { path, text, document, data: document.toJS() as Kubeconfig }
+    const isPresent = await isFile(path)
+    return { path, isPresent, text, document, data: document.toJS() as Kubeconfig }
   } catch (error) {
     throw new MusterError('ERR_KUBECONFIG', { path, detail: messageOf(error) }, { cause: error })
   }
@@ -133,9 +152,14 @@ async function writeOwnFile({ path, text, document }: OwnFile, environment: Envi
     if ((await textOf(path)) !== text) throw new Error('another program has just changed it')
     const link = await readlink(path).catch(() => resolve(path))
     const real = (await unlessMissing(realpath(path))) ?? resolve(dirname(path), link)
-    if ((await unlessMissing(stat(real)))?.isFile() === false) throw new Error('it is not a regular file')
-    await writeDurably(real, merged, 0o600)
-    giveToSudoUser([real], environment)
+    const before = await unlessMissing(stat(real))
+    if (before?.isFile() === false) throw new Error('it is not a regular file')
+    // A new file would belong to this user.
+    if (before && before.uid !== (process.getuid?.() ?? before.uid)) {
+      if ((before.mode & 0o007) !== 0) await chmod(real, before.mode & 0o770)
+      await writeFile(real, merged, { flush: true })
+    } else await writeDurably(real, merged, 0o600)
+    if (before === undefined) giveToSudoUser([real], environment)
   } catch (error) {
     const isLocked = isCode(error, 'EEXIST') && (await exists(lock))
     const detail = isLocked ? `it is locked; if no kubectl is running, delete ${lock}` : messageOf(error)

@@ -259,7 +259,14 @@ export interface RecoveryResult {
 /** Options of `heal`. Each side is named by one of its nodes, or by the beginning of its cluster's id. */
 export interface HealOptions extends WaitOptions {
   readonly keep: string
-  readonly drop: string
+  /** By default, the only other side. */
+  readonly drop?: string | undefined
+}
+
+/** Options of `setAdmission`. */
+export interface AdmissionOptions extends RequestOptions {
+  /** Lets any operator key admit the nodes. The token for new nodes then names that key. Needs 0.5.0 on every node. */
+  readonly takesOver?: boolean
 }
 
 /** The result of `heal`. */
@@ -336,6 +343,11 @@ export interface RolloutOptions extends StrategyOptions, WaitOptions {
 
 /** Options of `rollOutImage`. The two SSH options matter only while nodes run muster 0.1.0. */
 export interface ImageRolloutOptions extends RolloutOptions {
+  /**
+   * Private image keys in PEM, the present one first. If the nodes trust only a former one, an image that the present one
+   * has signed is signed with that for this rollout.
+   */
+  readonly imageKeys?: readonly string[] | undefined
   /** Path of the private SSH key for those nodes. */
   readonly sshKey?: string | undefined
   /** The user on those nodes, if the client has no `host`. Default: $SUDO_USER, or the current user. */
@@ -347,7 +359,8 @@ export interface ImageRolloutOptions extends RolloutOptions {
 }
 
 /** Options of a rollout that is only checked. */
-export type ImagePreviewOptions = StrategyOptions & Pick<ImageRolloutOptions, 'follow' | 'pollMs'>
+export type ImagePreviewOptions = StrategyOptions &
+  Pick<ImageRolloutOptions, 'follow' | 'pollMs' | 'imageKeys'>
 
 /** How a rollout ended. */
 export interface RolloutResult {

@@ -5,7 +5,7 @@ import { MusterError } from '../errors/index.ts'
 import { healthBaseline } from '../os/boot/health.ts'
 import { configPartOfMachine } from '../os/install/config-part.ts'
 import { imagePartOfMachine } from '../os/install/image-part.ts'
-import { inspectMachine } from '../os/install/inspect.ts'
+import { entriesOf, inspectMachine } from '../os/install/inspect.ts'
 import { architectureOfMachine, openInstalled, readRelease } from '../os/install/machine-facts.ts'
 import { MachineReboot } from '../os/install/machine-reboot.ts'
 import { ChunkSource } from '../os/install/chunk-source.ts'
@@ -105,11 +105,13 @@ async function healthBefore(root: string, socketPath: string): Promise<HealthBas
 
 async function runningOn(root: string, installer: InstallerComponents): Promise<ShownSystem> {
   await using machine = closing(await openInstalled(installer, root, 'read'))
-  const { places } = await inspectMachine(machine, machine.running.boot)
+  const { places, state } = await inspectMachine(machine, machine.running.boot)
+  // An owner may have given a base another version than its root has.
+  const [entry] = entriesOf(state.entries, machine.running.boot.imageId)
   const site = siteConfigOfMachine(root)
   const [tried, own, { present }] = [await site.tried(), await site.own(), await site.records()]
   return {
-    version: (await readRelease(root)).version,
+    version: entry?.uki?.version ?? (await readRelease(root)).version,
     imageId: machine.running.boot.imageId,
     configId: tried?.id ?? (present || (own === undefined ? '' : digestOf(own.text))),
     roomBytes: Math.min(places.a.bytes, places.b.bytes),

@@ -1,4 +1,5 @@
-import { isMap, parseDocument } from 'yaml'
+import { type Document, isMap, parseAllDocuments, parseDocument } from 'yaml'
+import { canonicalJson } from '../core/model/json.ts'
 import { tokenKeys } from './read.ts'
 
 export interface NewMachine {
@@ -8,8 +9,11 @@ export interface NewMachine {
   readonly isJoining: boolean
 }
 
-/** With `expect: 1`, a machine that hears no node for a minute bootstraps a second cluster. This outlasts a node's reboot. */
-const joinDelay = '1h'
+/** A machine that cannot hear its cluster must not bootstrap another. Every release reads this, and waits for ten years. */
+const joinDelay = '87600h'
+
+/** What nodes before 0.5.0 write. */
+const formerJoinDelay = '1h'
 
 /**
  * The site's file for a machine that a node installs: with the current token, an unattended install of the image that it
@@ -23,10 +27,7 @@ export function configForNewMachine(text: string, { token, voucher, isJoining }:
   const set = (block: string, key: string, value: string): void => {
     const path = [...block.split('.'), key]
     if (document.getIn(path) === value) return
-    for (let depth = 1; depth < path.length; depth++)
-      if (!isMap(document.getIn(path.slice(0, depth))))
-        document.setIn(path.slice(0, depth), document.createNode({}))
-    document.setIn(path, value)
+    setIn(document, path, value)
     isChanged = true
   }
   const remove = (key: string): void => {
@@ -53,11 +54,39 @@ export function configForNewMachine(text: string, { token, voucher, isJoining }:
   return isChanged ? document.toString({ lineWidth: 0 }) : text
 }
 
+function setIn(document: Document, path: readonly string[], value: string): void {
+  for (let depth = 1; depth < path.length; depth++)
+    if (!isMap(document.getIn(path.slice(0, depth))))
+      document.setIn(path.slice(0, depth), document.createNode({}))
+  document.setIn(path, value)
+}
+
+/** A valid file for machines that only join. */
+export function joinOnly(text: string): string {
+  const documents = parseAllDocuments(text, { schema: 'failsafe' })
+  // A later document wins.
+  const last = documents.findLast(({ contents }) => isMap(contents))
+  if (last !== undefined) setIn(last, ['muster', 'bootstrap', 'delay'], joinDelay)
+  return documents.map((document) => document.toString({ lineWidth: 0 })).join('')
+}
+
 /** Such a file for a new site, whose machines have no cluster to wait for. */
 export function withoutJoinDelay(text: string): string {
-  const document = parseDocument(text, { schema: 'failsafe' })
-  const bootstrap = document.getIn(['muster', 'bootstrap'])
-  if (!isMap(bootstrap) || bootstrap.get('delay') !== joinDelay) return text
-  document.deleteIn(['muster', 'bootstrap', ...(bootstrap.items.length > 1 ? ['delay'] : [])])
-  return document.toString({ lineWidth: 0 })
+  const delays: readonly unknown[] = [joinDelay, formerJoinDelay]
+  const documents = parseAllDocuments(text, { schema: 'failsafe' })
+  const changed = documents.filter((document) => {
+    const bootstrap = document.getIn(['muster', 'bootstrap'])
+    if (!isMap(bootstrap) || !delays.includes(bootstrap.get('delay'))) return false
+    return document.deleteIn(['muster', 'bootstrap', ...(bootstrap.items.length > 1 ? ['delay'] : [])])
+  })
+  return changed.length === 0 ? text : documents.map((each) => each.toString({ lineWidth: 0 })).join('')
+}
+
+/** The same for all files that differ only in layout, in comments, and in what muster changes for new machines. */
+export function essenceOf(text: string): string {
+  const documents = parseAllDocuments(text, { schema: 'failsafe' }).filter(({ contents }) => isMap(contents))
+  const texts = documents.map((document) =>
+    configForNewMachine(String(document), { token: '-', voucher: '-', isJoining: true }),
+  )
+  return canonicalJson(texts.map((each) => parseDocument(each, { schema: 'failsafe' }).toJS() as unknown))
 }

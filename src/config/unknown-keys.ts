@@ -49,10 +49,10 @@ export function reportUnknownKeys(
 
   const unnamed = keys.filter((key) => {
     const path = [...parent, key].map((part) => (typeof part === 'number' ? '*' : part)).join('.')
-    const removal = removedKeys[path]
+    const removal = ownValue(removedKeys, path)
     const near = closest(key, free)
     const remedy =
-      remedies[path] ?? nestedSpelling(key, parent, schema) ?? (near && `Did you mean \`${near}\`?`)
+      ownValue(remedies, path) ?? nestedSpelling(key, parent, schema) ?? (near && `Did you mean \`${near}\`?`)
     if (nameOf(key) !== key) reportKey(key, `unknown key \`${nameOf(key)}:…\``, blankAfterColon(key))
     else if (removal !== undefined) reportKey(key, removal, 'Remove the key.')
     else if (remedy !== undefined) reportKey(key, `unknown key \`${key}\``, remedy)
@@ -156,4 +156,9 @@ function nestedSpelling(key: string, parent: readonly PropertyKey[], schema: Jso
   if (parts.length === 1 || schemaAt([...parent, ...parts], schema) === undefined) return undefined
   const last = parts.pop()
   return `Nest the keys: ${parts.map((part) => `\`${part}:\``).join(', ')}, with \`${last}:\` indented below it.`
+}
+
+/** A key of the user's may be `toString`. */
+function ownValue(table: Readonly<Record<string, string>>, key: string): string | undefined {
+  return Object.hasOwn(table, key) ? table[key] : undefined
 }

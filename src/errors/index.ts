@@ -137,7 +137,7 @@ const catalogue = {
   ERR_NOT_TOKEN_KEY: {
     message:
       "This requires the operator key named in the site's token ({key}…): a new node trusts no other key until it has joined.",
-    hint: 'Sign with that key. If it is lost, remove it first with `muster operator remove {key} --operator-key FILE`; the token then names another key.',
+    hint: 'Sign with that key, or run `muster admission POLICY` in the site folder, which makes the token name yours. If the key is lost, remove it first with `muster operator remove {key} --operator-key FILE`; the token then names another key.',
     exitCode: 1,
   },
   ERR_NOT_CONFIRMED: {
@@ -164,6 +164,36 @@ const catalogue = {
     message: "A change of the token or a key has not finished, so this folder's token may be out of date.",
     hint: 'Run `muster status` here, which asks the site and updates the folder. If the site is gone, delete {path}.',
     exitCode: 3,
+  },
+  ERR_SITE_CLONE: {
+    message: 'This copy of the site folder needs an operator key to open its secrets, and {path} is none.',
+    hint: 'Run `muster site accept --operator-key FILE`.',
+    exitCode: 2,
+  },
+  ERR_SITE_CONFLICT: {
+    message: '{path} has the conflict markers of a merge.',
+    hint: 'Resolve the conflict. For secrets.age at the top, either side will do: `git checkout --theirs secrets.age`.',
+    exitCode: 1,
+  },
+  ERR_SITE_GIT: {
+    message: 'Cannot use this site folder: {detail}.',
+    hint: '{remedy}',
+    exitCode: 1,
+  },
+  ERR_SITE_UNREVIEWED: {
+    message: 'The changes above came from Git, and decide what your keys sign.',
+    hint: 'If you trust them, run `muster site accept`. Otherwise undo them in Git. Nothing was done.',
+    exitCode: 1,
+  },
+  ERR_SITE_CLUSTER: {
+    message: 'This is the folder of the site {name}, but {detail}.',
+    hint: 'If the site was reinstalled, run `muster site forget-cluster`. If two clusters share its token, `muster heal` folds the other one in. `MUSTER_SITE=` ignores the folder.',
+    exitCode: 1,
+  },
+  ERR_SITE_CHANGED: {
+    message: 'The site has other {subject} than this copy of the folder has ever seen.',
+    hint: 'Get that change with `git pull`. {remedy} To overwrite it, pass --force. Nothing was applied.',
+    exitCode: 1,
   },
   ERR_KUBECONFIG: {
     message: 'Cannot merge into {path}: {detail}.',
@@ -968,7 +998,7 @@ const catalogue = {
   },
   ERR_SITE_NEWER: {
     message: 'The image is not newer than the one the nodes run: {detail}.',
-    hint: 'Build it with a higher version (`--image-version`), or skip these nodes with `--without {name}`. No rollout was started.',
+    hint: 'Run `muster site upgrade`, build it with a higher version (`--image-version`), or skip these nodes with `--without {name}`. No rollout was started.',
     exitCode: 1,
   },
   ERR_SITE_ROOM: {

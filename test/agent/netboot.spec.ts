@@ -107,6 +107,6 @@ it.each(['muster: {bootstrap: {expect: 1}}', 'p2p: {network_token: old}'])(
   'keeps a joining machine from bootstrapping: %s',
   (site) => {
     const text = configForNewMachine(site, { token, voucher: '', isJoining: true })
-    expect(readConfig([{ path: '', text }], 'machine').config?.bootstrapDelayMs).toBe(3_600_000)
+    expect(readConfig([{ path: '', text }], 'machine').config?.bootstrapDelayMs).toBe(87_600 * 3_600_000)
   },
 )

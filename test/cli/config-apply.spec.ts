@@ -50,7 +50,10 @@ function apply(text: string, ...words: readonly string[]): Promise<Ran> {
 it('brings the file to one machine, orders it for all, and keeps the image', async () => {
   site.change({ image: release, state: 'done' })
   const text = textOf(', log_level: debug')
-  expect(await apply(text, '--max-unavailable', '2')).toMatchObject({ code: 0, stderr: 'All have it.\n' })
+  expect(await apply(text, '--max-unavailable', '2')).toMatchObject({
+    code: 0,
+    stderr: 'muster.log_level:\n  + debug\nAll have it.\n',
+  })
   expect(received).toBe(text)
   const order = { image: release, config: { id: digestOf(text), bytes: text.length }, pace: { workers: 2 } }
   expect(site.orders).toMatchObject([order])

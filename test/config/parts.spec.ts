@@ -144,6 +144,15 @@ describe('formatDiagnostic', () => {
 })
 
 describe('any text', () => {
+  it.each(['toString', 'constructor', 'valueOf'])('may have the key %s', (key) => {
+    for (const text of [`${key}: 1`, `muster: {${key}: 1}`, `stages: {boot: [{${key}: 1}]}`])
+      expect(
+        readConfig([{ path: 'a', text }])
+          .diagnostics.map(({ path }) => path)
+          .join(),
+      ).toContain(key)
+  })
+
   it('is read or refused, never thrown over', () => {
     const line = fc.tuple(
       fc.constantFrom('muster:', '  token:', '  bootstrap:', 'p2p:', '- ', '&a', '*a', '{', '[', '? '),

@@ -30,7 +30,10 @@ export async function smallBase(directory: string, options: Options = {}): Promi
   const kernel = section(files['installed.efi'], '.linux')
   const withBlank = (file: Uint8Array, more: Parameters<typeof smallUki>[3] = []): Buffer =>
     smallUki(
-      String(section(file, '.osrel')),
+      String(section(file, '.osrel')).replace(
+        /IMAGE_VERSION=(.*)\n/,
+        '$&VERSION_ID=$1\nPRETTY_NAME="Muster $1"\n',
+      ),
       `${String(section(file, '.cmdline'))} ${blankKey}`,
       kernel,
       more,
@@ -78,6 +81,7 @@ function plainIso(files: Readonly<Record<string, Uint8Array>>): Buffer {
     head[at] = 64
     head.writeUInt32LE(sector, at + 2)
     head.writeUInt32LE(bytes ?? sectorBytes, at + 10)
+    head.writeUInt32BE(bytes ?? sectorBytes, at + 14)
     head[at + 25] = bytes === undefined ? 2 : 0
     head[at + 32] = head.write(name, at + 33)
   }

@@ -75,9 +75,18 @@ export function presentToken(view: NodeView, token: NetworkToken): TokenResource
   return { apiVersion, kind: 'NetworkToken', token: formatToken(current, tokenPrimitives) }
 }
 
-/** The operator key for new nodes: that of this node's token or, once that was removed, the one that admitted the members. */
-function tokenKeyOf({ chain, own }: NodeView, ofToken: string): string {
+/** The operator key for new nodes: the one that admitted most voters, whose word they need, or else that of this node's token. */
+function tokenKeyOf({ chain, own, membership }: NodeView, ofToken: string): string {
   const { operators = [] } = chain.newest ? accessOf(chain.newest.plan.body) : {}
-  const candidates = [ofToken, presentedTicket(own)?.pass.signer, ...operators]
+  const voters = chain.newest?.plan.header.voters ?? []
+  const records = [
+    own,
+    ...membership.members.flatMap(({ record }) => (record.nodeId === own.nodeId ? [] : record)),
+  ]
+  const signers = records.flatMap(
+    (each) => (voters.includes(each.nodeId) && presentedTicket(each)?.pass.signer) || [],
+  )
+  const ofVoters = operators.find((key) => 2 * signers.filter((each) => each === key).length > voters.length)
+  const candidates = [ofVoters, ofToken, presentedTicket(own)?.pass.signer, ...operators]
   return candidates.find((key) => key !== undefined && operators.includes(key)) ?? ofToken
 }

@@ -21,7 +21,9 @@ export async function buildApp(invocation: Invocation): Promise<void> {
     throw usage(
       'run this in a site folder, or pass --signing-key FILE (`openssl genpkey -algorithm ed25519` makes one)',
     )
-  const { privateKey } = signingKey(path, !flags.isSet('signing-key'))
+  const isNew = !flags.isSet('signing-key') && !(await isFile(path))
+  const { privateKey } = signingKey(path, isNew)
+  if (isNew) terminal.stderr.write(`Created ${path}, which signs this site's releases.\n`)
   const destination =
     flags.text('out') ?? join(site?.path('output') ?? '.', `${options.file.name}-${options.version}.app`)
   terminal.stdout.write(`${await buildRelease(options, privateKey, destination)}\n`)
@@ -42,7 +44,9 @@ async function optionsOf({
   const version = flags.text('app-version') ?? file.version ?? ''
   if (!versionPattern.test(version))
     throw usage(`set \`version\` in ${path}, or --app-version, to a version such as 2.4.0`)
-  const ofIsos = site?.isos().map((iso) => (dirname(iso) === site.path('output') ? 'amd64' : 'arm64'))
+  const ofIsos =
+    site?.settings().image?.architectures ??
+    site?.isos().map((iso) => (dirname(iso) === site.path('output') ? 'amd64' : 'arm64'))
   const wanted = [flags.texts('arch'), file.architectures, ofIsos].find((list) => list?.length) ?? ['amd64']
   const k3s = site?.settings().k3s ?? ''
   return {

@@ -1,11 +1,16 @@
+import { existsSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import type { RolloutResource } from '../../api/resources.ts'
 import { joinPacks, type PackContent, packOf } from '../../apps/pack.ts'
 import { stickLabel } from '../../apps/places.ts'
 import { bytesOf, megabytes } from '../../apps/release.ts'
+import { settingsDigest } from '../../apps/settings-digest.ts'
 import { writeStick } from '../../apps/stick-files.ts'
 import { type MediaTerms, networkIdOf, openDelivery, packForMedia } from '../../client/apps/delivery.ts'
 import { packOfImage } from '../../client/apps/stick-image.ts'
+import { hasCluster } from '../../client/folder/cluster.ts'
+import { isTokenOf } from '../../client/folder/config.ts'
+import { noteSeen } from '../../client/folder/seen.ts'
 import { parseFolderConfig, usableConfig } from '../../client/folder/tokens.ts'
 import { inspectToken, KeyFile, readOperatorKey } from '../../client/operator.ts'
 import { reviewSettings } from '../../client/review.ts'
@@ -13,6 +18,7 @@ import type { SigningReview } from '../../client/types.ts'
 import { fieldsOf, parseJson } from '../../core/model/json.ts'
 import { MusterError } from '../../errors/index.ts'
 import { signingKey } from '../../os/image/signing.ts'
+import { isInRegistry } from '../../os/model/source-name.ts'
 import { unlessMissing } from '../../system/files.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import { usage } from '../arguments.ts'
@@ -21,20 +27,47 @@ import { confirmSigning, operatorKeyPath } from '../operator-key.ts'
 import { sharedPassphraseOf } from '../site-access.ts'
 import { appOptionsOf } from './options.ts'
 
-/** The applications of `muster iso --app`. They are checked before the ISO is made. */
+type Sources = Readonly<Record<string, string>>
+
+/**
+ * The applications of `muster iso --app`, with the source of each by its name. They are checked before the ISO is made.
+ * @param earlier those of the last ISO, which stay unless the flag has another release
+ */
 export async function appsForIso(
   invocation: Invocation,
   config: string,
-  architecture: string,
+  earlier: Sources,
   stack: AsyncDisposableStack,
-): Promise<PackContent> {
-  const [path, token] = [invocation.site?.path('operatorKey'), parseFolderConfig('site.yaml', config)?.token]
-  if (path === undefined || token === undefined)
-    throw usage('--app needs a site folder, whose operator key signs the request')
+): Promise<{ readonly content: PackContent; readonly sources: Sources }> {
+  const { site, flags } = invocation
+  const token = parseFolderConfig('site.yaml', config)?.token
+  if (site === undefined || token === undefined || !isTokenOf(site, token))
+    throw usage("--app needs the site's own folder, whose operator key signs the request")
+  const path = site.path('operatorKey')
   const terms = await termsOf(invocation, 'iso', path, token)
-  if (terms.key.publicKey !== inspectToken(token).operatorKey)
+  // A cluster that runs knows all its keys.
+  if (terms.key.publicKey !== inspectToken(token).operatorKey && !hasCluster(site))
     throw new MusterError('ERR_OPERATOR_KEY', { detail: `${path} is not the key that the ISO's token names` })
-  return joinPacks(await appPacks(invocation, terms, stack, architecture))
+  const typed = await appPacks(invocation, flags.texts('app'), terms, stack)
+  const others = Object.entries(earlier).filter(([name]) => !typed.has(name))
+  const [name, source] = others.find(([, each]) => !isInRegistry(each) && !existsSync(each)) ?? []
+  if (name !== undefined)
+    throw usage(
+      `the last ISO had ${source}, which is missing: build it with \`muster app build\`, or pass --forget ${name}`,
+    )
+  const all = [
+    ...(await appPacks(
+      invocation,
+      others.map(([, each]) => each),
+      terms,
+      stack,
+    )),
+    ...typed,
+  ].toSorted(([a], [b]) => a.localeCompare(b))
+  return {
+    content: joinPacks(all.map(([, { pack }]) => pack)),
+    sources: Object.fromEntries(all.map(([each, { source: from }]) => [each, from])),
+  }
 }
 
 export async function makeStick(invocation: Invocation): Promise<void> {
@@ -55,7 +88,9 @@ export async function makeStick(invocation: Invocation): Promise<void> {
   await using stack = new AsyncDisposableStack()
   const terms =
     site && (await termsOf(invocation, 'stick', operatorKeyPath(invocation), usableConfig(site).token))
-  const packs = await appPacks(invocation, terms, stack)
+  const packs = [...(await appPacks(invocation, flags.texts('app'), terms, stack)).values()].map(
+    ({ pack }) => pack,
+  )
   const content = joinPacks(
     terms && flags.isSet('image') ? [...packs, stack.use(await imagePack(invocation, terms))] : packs,
   )
@@ -86,20 +121,26 @@ async function termsOf(
 
 async function appPacks(
   invocation: Invocation,
+  sources: readonly string[],
   terms: MediaTerms | undefined,
   stack: AsyncDisposableStack,
-  architecture?: string,
-): Promise<readonly PackContent[]> {
-  const packs = new Map<string, PackContent>()
-  for (const source of invocation.flags.texts('app')) {
+): Promise<ReadonlyMap<string, { readonly source: string; readonly pack: PackContent }>> {
+  const { site, flags } = invocation
+  const architecture = terms?.kind === 'iso' ? flags.text('arch') : undefined
+  const packs = new Map<string, { readonly source: string; readonly pack: PackContent }>()
+  for (const source of sources) {
     const delivery = stack.use(await openDelivery(source, appOptionsOf(invocation)))
-    const { release, read } = delivery
+    const { release, read, action } = delivery
     if (packs.has(release.name)) throw usage(`--app names two releases of ${release.name}`)
     if (architecture !== undefined && !release.architectures.includes(architecture))
       throw usage(`${source} is not built for ${architecture}`)
-    packs.set(release.name, await (terms ? packForMedia(delivery, terms) : packOf(release, read)))
+    packs.set(release.name, {
+      source,
+      pack: await (terms ? packForMedia(delivery, terms) : packOf(release, read)),
+    })
+    if (site) await noteSeen(site, `app/${release.name}`, [settingsDigest(action)]).catch(() => undefined)
   }
-  return [...packs.values()]
+  return packs
 }
 
 function imagePack(invocation: Invocation, { networkId }: MediaTerms): ReturnType<typeof packOfImage> {
@@ -111,7 +152,9 @@ function imagePack(invocation: Invocation, { networkId }: MediaTerms): ReturnTyp
       "--image needs this site's rollout settings: run `muster rollout status -o json > rollout.json` in its folder while you can reach it",
     )
   const confirm = async (review: SigningReview): Promise<void> => {
-    if (!(await confirmSigning({ ...invocation, host: 'the site' }, review)))
+    if (
+      !(await confirmSigning({ ...invocation, host: 'the site' }, review, async () => site!.settings().name))
+    )
       throw new MusterError('ERR_NOT_CONFIRMED')
   }
   const key = new KeyFile(

@@ -1,8 +1,12 @@
 import type { AppDiff, AppItem, AppList } from '../../api/app-resources.ts'
 import { apiVersion } from '../../api/resources.ts'
 import { isFinal } from '../../apps/record.ts'
+import { settingsDigest } from '../../apps/settings-digest.ts'
 import { unknownApp } from '../../client/apps/requests.ts'
-import type { ExitCode } from '../../errors/index.ts'
+import { networkOfFolder } from '../../client/folder/cluster.ts'
+import { noteSeen, requireAppSeen } from '../../client/folder/seen.ts'
+import type { AppOptions, AppSettings } from '../../client/types.ts'
+import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { type Column, formatTable, type TableView } from '../../terminal/table.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
 import type { Invocation } from '../command.ts'
@@ -13,9 +17,35 @@ export async function change(
   invocation: Invocation,
   method: 'applyApp' | 'rollBackApp' | 'removeApp',
 ): Promise<void> {
-  const options = appOptionsOf(invocation)
-  const item = await (await clientOf(invocation))[method](invocation.words[0]!, options)
+  const { site, flags, words } = invocation
+  const options = await optionsForAgent(invocation, method === 'applyApp' && !flags.isSet('force'))
+  const item = await (await clientOf(invocation))[method](words[0]!, options)
+  if (site && item.settings !== undefined)
+    await noteSeen(site, `app/${item.name}`, [item.settings], method === 'applyApp').catch(() => undefined)
   await printApps(invocation, { apiVersion, kind: 'AppList', source: 'cluster', items: [item] })
+}
+
+/** The folder's values and secrets go only to its own site. */
+async function optionsForAgent(invocation: Invocation, mustBeCurrent: boolean): Promise<AppOptions> {
+  const { site } = invocation
+  const options = appOptionsOf(invocation)
+  if (site === undefined) return options
+  const settings = async (name: string): Promise<AppSettings> => {
+    const client = await clientOf(invocation)
+    if ((await client.spec(optionsOf(invocation))).networkId !== networkOfFolder(site))
+      throw new MusterError('ERR_SITE_CLUSTER', {
+        name: site.settings().name,
+        detail: 'this node belongs to another',
+      })
+    const own = (await options.settings?.(name)) ?? {}
+    if (!mustBeCurrent) return own
+    const digest = settingsDigest({ values: {}, secrets: '', ...own })
+    const current = (await client.apps(optionsOf(invocation))).items.find((item) => item.name === name)
+    if (current) requireAppSeen(site, current, digest)
+    await noteSeen(site, `app/${name}`, [digest]).catch(() => undefined)
+    return own
+  }
+  return { ...options, settings }
 }
 
 export async function status(invocation: Invocation): Promise<ExitCode> {
@@ -33,7 +63,7 @@ export async function status(invocation: Invocation): Promise<ExitCode> {
 }
 
 export async function diff(invocation: Invocation): Promise<void> {
-  const options = appOptionsOf(invocation)
+  const options = await optionsForAgent(invocation, false)
   const found = await (await clientOf(invocation)).diffApp(invocation.words[0]!, options)
   await printResource(invocation.terminal, formatOf(invocation), found, () => diffText(found))
 }

@@ -21,8 +21,10 @@ export function appOptionsOf(invocation: Invocation): AppOptions {
   }
 }
 
-async function settingsOf({ site, flags }: Invocation, name: string): Promise<AppSettings> {
-  const saved = site && (await (await import('../../client/folder/apps.ts')).readAppSettings(site, name))
+async function settingsOf({ site, flags, terminal }: Invocation, name: string): Promise<AppSettings> {
+  const print = (line: string): void => void terminal.stderr.write(`${line}\n`)
+  const saved =
+    site && (await (await import('../../client/folder/apps.ts')).readAppSettings(site, name, print))
   const key = flags.text('release-key')
   const values = flags.texts('values').map((text) => {
     const [, part, path] = /^([^=]+)=(.+)$/.exec(text) ?? []

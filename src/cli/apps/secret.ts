@@ -34,23 +34,28 @@ export async function editSecret(invocation: Invocation): Promise<void> {
   const isEdit = entries.length + labels.length > 0 || type !== undefined
   if (Number(isEdit) + Number(flags.isSet('delete')) !== Number(name !== undefined))
     throw usage('name a Secret, with either --delete or its keys from --from-env-file or --from-file')
-  const secrets = await changeAppSecrets(site, app, (before) => {
-    if (name === undefined) return before
-    const old = Object.hasOwn(before, name) ? before[name] : undefined
-    const { [name]: _, ...others } = before
-    if (entries.length === 0 && old === undefined) throw usage(`${app} has no Secret ${name}`)
-    if (!isEdit) return others
-    const wanted = type ?? old?.type
-    const kept = [...new Map([...Object.entries(old?.labels ?? {}), ...labels])].flatMap(([key, value]) =>
-      value === undefined ? [] : [[key, value] as const],
-    )
-    const secret = {
-      data: { ...old?.data, ...Object.fromEntries(entries) },
-      ...(wanted !== undefined && { type: wanted }),
-      ...(kept.length > 0 && { labels: Object.fromEntries(kept) }),
-    }
-    return { ...others, [name]: secret }
-  })
+  const secrets = await changeAppSecrets(
+    site,
+    app,
+    (before) => {
+      if (name === undefined) return before
+      const old = Object.hasOwn(before, name) ? before[name] : undefined
+      const { [name]: _, ...others } = before
+      if (entries.length === 0 && old === undefined) throw usage(`${app} has no Secret ${name}`)
+      if (!isEdit) return others
+      const wanted = type ?? old?.type
+      const kept = [...new Map([...Object.entries(old?.labels ?? {}), ...labels])].flatMap(([key, value]) =>
+        value === undefined ? [] : [[key, value] as const],
+      )
+      const secret = {
+        data: { ...old?.data, ...Object.fromEntries(entries) },
+        ...(wanted !== undefined && { type: wanted }),
+        ...(kept.length > 0 && { labels: Object.fromEntries(kept) }),
+      }
+      return { ...others, [name]: secret }
+    },
+    (line) => void terminal.stderr.write(`${line}\n`),
+  )
   for (const [each, secret] of Object.entries(secrets))
     terminal.stdout.write(`${each}: ${described(secret)}\n`)
   if (name !== undefined)

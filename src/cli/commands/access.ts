@@ -94,8 +94,7 @@ banned node, or one of its addresses; \`muster access\` lists them. The node its
     examples: ['muster admission voucher --operator-key muster-operator.key'],
     run: async (invocation) => {
       const admission = invocation.words[0] as Admission
-      const client = await clientOf(invocation)
-      const result = await client.setAdmission(admission, optionsOf(invocation))
+      const result = await setAdmission(invocation, admission)
       report(invocation, result, `admission is ${admission}: ${nextSteps[admission]}`)
     },
   },
@@ -190,12 +189,39 @@ function report({ terminal }: Invocation, result: ChangeResult, done: string): v
   terminal.stderr.write(`${result.applied ? done : (noQuorumText(result) ?? pending)}\n`)
 }
 
+/** In a site folder, any operator key may admit the nodes. The folder's token then names that key. */
+async function setAdmission(invocation: Invocation, admission: Admission): Promise<ChangeResult> {
+  const { site, flags } = invocation
+  const client = await clientOf(invocation)
+  const result = await client.setAdmission(admission, {
+    ...optionsOf(invocation),
+    takesOver: site !== undefined,
+  })
+  if (site && admission !== 'open')
+    await (await import('../../client/folder/update.ts')).nameKeyInToken(site, flags.text('key') ?? '')
+  return result
+}
+
 async function changeOperatorKeys(
   invocation: Invocation,
   method: keyof MusterClient & `${string}OperatorKey`,
 ): Promise<void> {
   const client = await clientOf(invocation)
-  const result = await client[method](invocation.words[0] ?? '', optionsOf(invocation))
+  const { site, words } = invocation
+  const before = site && (await client.access(optionsOf(invocation))).operators
+  const result = await client[method](words[0] ?? '', optionsOf(invocation))
+  if (site && before) {
+    const { changeOperators } = await import('../../client/folder/vault.ts')
+    const { publicKeyOf } = await import('../../client/access.ts')
+    // Only a key that was typed gets the folder's secrets, and none that a node reports.
+    if (method === 'addOperatorKey') await changeOperators(site, [await publicKeyOf(words[0] ?? '')], true)
+    else
+      await changeOperators(
+        site,
+        before.filter((key) => !result.operators.includes(key)),
+        false,
+      )
+  }
   const count = result.operators.length
   report(invocation, result, `the cluster has ${count} operator ${count === 1 ? 'key' : 'keys'}`)
 }
@@ -208,6 +234,14 @@ async function newVoucher(invocation: Invocation): Promise<void> {
   if (file !== undefined && file !== '-') reportExposure(terminal, file, 'use the token in it')
   const { isTokenOf, saveSecrets } = await import('../../client/folder/config.ts')
   const { usableConfig } = await import('../../client/folder/tokens.ts')
+  if (
+    site &&
+    file === undefined &&
+    (await (await import('../../client/folder/update.ts')).lacksTokenKey(site, flags.text('key') ?? ''))
+  ) {
+    const { admission } = await (await clientOf(invocation)).access(optionsOf(invocation))
+    await setAdmission(invocation, admission)
+  }
   // The folder's token will do, so that an expired voucher can be renewed before any machine runs.
   const namesAgent = host !== undefined || flags.isSet('socket') || flags.isSet('root')
   const ofFolder = site && !namesAgent ? usableConfig(site).token : undefined

@@ -1,6 +1,6 @@
 import { backupFlag, delegationFlags, mediaFlags, settingFlags } from '../apps/flags.ts'
 import { archFlag } from '../arch-flag.ts'
-import { agentFlags, type Command, type Flag, outputFlag } from '../command.ts'
+import { agentFlags, type Command, type Flag, forceFlag, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 
 const changeFlags: Readonly<Record<string, Flag>> = {
@@ -15,6 +15,7 @@ const changeFlags: Readonly<Record<string, Flag>> = {
 export const appCommands: readonly Command[] = [
   {
     path: ['app', 'build'],
+    usesSite: true,
     summary: 'Make one signed release of charts, manifests and their container images',
     description: `Reads app.yaml (docs/guides/applications.md), renders its parts, and pulls their images without Docker. The release
 also contains the Helm 4 that applies it: yours, or one that is downloaded ($MUSTER_HELM_RELEASES names a mirror).`,
@@ -52,7 +53,7 @@ also contains the Helm 4 that applies it: yours, or one that is downloaded ($MUS
     description: `Sends only what the site lacks. Every online node imports the images, the site takes a backup, and Helm applies the
 parts. If they do not become healthy, the site rolls back. Interrupting the command does not stop the site.`,
     positionals: [{ name: 'RELEASE' }],
-    flags: { ...settingFlags, ...delegationFlags, ...changeFlags },
+    flags: { ...settingFlags, ...delegationFlags, ...forceFlag, ...changeFlags },
     subject: 'agent',
     examples: [
       'muster app apply out/shop-2.4.0.app',
@@ -101,6 +102,7 @@ parts. If they do not become healthy, the site rolls back. Interrupting the comm
   },
   {
     path: ['app', 'secret'],
+    usesSite: true,
     summary: "List or change an application's Secrets, encrypted in the site folder",
     positionals: [{ name: 'NAME' }, { name: 'SECRET', optional: true }],
     flags: {

@@ -263,7 +263,7 @@ ${sshKeys.map((key) => `      - ${JSON.stringify(key)}\n`).join('')}`
     podNetworkText(join)
   const system = `hostname: "node-{{ trunc 4 .MachineID }}"
 
-${sshKeys.length === 0 ? '' : users}ssh_pwauth: false   # no password logins over SSH
+${sshKeys.length === 0 ? '' : users}ssh_pwauth: false   # SSH accepts only keys
 
 # A machine that boots the ISO installs to an empty disk, unattended.
 install:

@@ -5,7 +5,14 @@ import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { readGivenBytes, savedText } from '../../system/saved-text.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf, rootOf } from '../agent-access.ts'
-import { agentFlags, type Command, type Invocation, outputFlag, type Positional } from '../command.ts'
+import {
+  agentFlags,
+  type Command,
+  forceFlag,
+  type Invocation,
+  outputFlag,
+  type Positional,
+} from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { startFlags } from '../rollout/flags.ts'
@@ -35,7 +42,8 @@ SSH keys, and users and files that a machine would not create. The exit code is 
     path: ['config', 'apply'],
     subject: 'agent',
     summary: 'Roll out a new configuration to every node, and wait until it is applied',
-    description: `FILE replaces the file that contains the token on every node; per-node files stay. Nodes reboot into it one at a time.
+    description: `FILE replaces the file that contains the token on every node; per-node files stay. The command shows the difference. In
+a site folder, it stops if a colleague has changed the site. Nodes reboot into the file one at a time.
 A node that is less healthy than before rolls back automatically, and halts the rollout. Control it with
 \`muster rollout status|pause|resume|abort\`. See docs/guides/changing.md.`,
     flags: {
@@ -48,6 +56,7 @@ A node that is less healthy than before rolls back automatically, and halts the 
       },
       ...signingFlags,
       'dry-run': { type: 'boolean', summary: 'only show what would change, and which nodes would reboot' },
+      ...forceFlag,
       ...startFlags,
       ...outputFlag,
       ...agentFlags,
@@ -71,10 +80,11 @@ A node that is less healthy than before rolls back automatically, and halts the 
     examples: ['muster config site > site.yaml'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      const { withNewerVoucher } = await import('../../client/folder/config.ts')
       const { site, terminal } = invocation
       const text = await client.siteConfig(optionsOf(invocation))
-      terminal.stdout.write(site === undefined ? text : withNewerVoucher(site, text))
+      terminal.stdout.write(
+        site === undefined ? text : await (await import('../site-updates.ts')).forFolder(site, text),
+      )
     },
   },
   {

@@ -86,6 +86,10 @@ async function connect(invocation: Invocation): Promise<void> {
   reportExposure(terminal, keyPath, 'sign requests with it')
   const key = await (await readOperatorKey(keyPath)).open(() => passphraseOf(invocation, keyPath))
   process.on('uncaughtException', ignoreStreamFaults)
+  const { isOwnCluster } = await import('../../client/folder/cluster.ts')
+  const { isTokenOf } = await import('../../client/folder/config.ts')
+  const { site } = invocation
+  const folder = site && config?.token !== undefined && isTokenOf(site, config.token) ? site : undefined
   let isFirst = true
   await runConnect({
     token,
@@ -95,6 +99,7 @@ async function connect(invocation: Invocation): Promise<void> {
     peers: [...new Set(peers)],
     dhtBootstrap,
     pinned,
+    isWanted: folder && ((id, nodes) => isOwnCluster(folder, id, nodes)),
     environment: terminal.environment,
     directory: connectDirectory(terminal.environment),
     apiPort,

@@ -9,9 +9,10 @@ import {
   kernelFlavours,
   suites,
 } from '../../os/image/packages.ts'
+import { versionPattern } from '../../os/model/entry-name.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
-import { checkAgainstIso, checkedConfig } from '../checked-config.ts'
+import { checkAgainstIso, mediaConfig } from '../checked-config.ts'
 import { checkSameRelease, k3sFile, k3sVersion, tagOf } from '../k3s-release.ts'
 import { formatOf, printResource } from '../render.ts'
 import { archFlag, archOf, imageDirectory } from '../arch-flag.ts'
@@ -151,7 +152,13 @@ directory, which is the source for upgrades. Only the ISO contains the configura
     const other = ['config', 'secure-boot', 'board'].find((name) => asBase && flags.isSet(name))
     if (other !== undefined) throw usage(`a base image is generic: leave out --${other}`)
     const path = flags.text('config')
-    const config = path === undefined ? undefined : await checkedConfig(path, terminal)
+    const config = path === undefined ? undefined : await mediaConfig(invocation, path)
+    const { flags: saved = {}, apps = {} } = site?.settings().image ?? {}
+    const leftOut = [...Object.keys(saved).filter((name) => !flags.isSet(name)), ...Object.keys(apps)]
+    if (leftOut.length > 0 && !asBase)
+      terminal.stderr.write(
+        `warning: unlike \`muster iso\`, this leaves out the folder's ${leftOut.join(', ')}\n`,
+      )
     await build(asBase || site !== undefined ? withK3s(invocation, k3sVersion) : invocation, config)
   },
 }
@@ -167,11 +174,7 @@ export async function build(
   const { checkK3s } = await import('../../os/image/k3s-program.ts')
   const { imageCache } = await import('../../os/image/kit.ts')
   const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
-  const version = flags.text('image-version') ?? defaultImageVersion
-  const { versionPattern } = await import('../../os/model/entry-name.ts')
-  if (!versionPattern.test(version)) {
-    throw usage(`--image-version may only contain letters, digits and . ~ ^ -, not '${version}'`)
-  }
+  const version = checkVersion(flags.text('image-version') ?? defaultImageVersion)
   const kernelArguments = (flags.text('kernel-arguments') ?? '').split(/\s+/).filter(Boolean)
   const { isOwnParameter } = await import('../../os/image/stages/uki.ts')
   const own = kernelArguments.find((word) => isOwnParameter(word))
@@ -257,6 +260,12 @@ export async function build(
   say(`version ${manifest.version}, image ${manifest.imageId}, ISO ${(isoBytes / 1e6).toFixed(0)} MB`)
 }
 
+/** Throws ERR_USAGE. */
+export function checkVersion(version: string): string {
+  if (versionPattern.test(version)) return version
+  throw usage(`--image-version may only contain letters, digits and . ~ ^ -, not '${version}'`)
+}
+
 /** Throws ERR_USAGE if the board could not boot an image with these flags. */
 function boardOf({ flags }: Invocation): BuildOptions['board'] {
   if (!flags.isSet('board')) return undefined
@@ -286,7 +295,7 @@ export async function needsOf(text: string): Promise<Needs> {
 /** Fills in `--k3s` from the site's settings, and `--airgap` with the container images of that release. */
 export function withK3s(invocation: Invocation, otherwise: string): Invocation {
   const { flags, site } = invocation
-  const saved = site?.settings().k3s
+  const saved = flags.texts('forget').includes('k3s') ? undefined : site?.settings().k3s
   const ofSite =
     site && saved && existsSync(resolve(site.directory, saved)) ? resolve(site.directory, saved) : saved
   const k3s = flags.text('k3s') ?? ofSite ?? otherwise

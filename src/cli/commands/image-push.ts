@@ -12,6 +12,7 @@ import { imageKeyPath } from '../image-key.ts'
 
 export const imagePushCommand: Command = {
   path: ['image', 'push'],
+  usesSite: true,
   summary: 'Push a built image to a container registry',
   description: `Uploads the image with its SBOM, signs it for \`cosign verify\`, and prints its reference with the digest. Files that
 the registry already has are skipped, and the tag moves last. Uses the logins of Docker or Podman; see

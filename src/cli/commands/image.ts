@@ -4,7 +4,7 @@ import type { PushedImageFacts } from '../../os/install/inspect-pushed.ts'
 import { isInRegistry } from '../../os/model/source-name.ts'
 import { archFlag, archOf } from '../arch-flag.ts'
 import { usage } from '../arguments.ts'
-import { checkAgainstIso, checkedConfig } from '../checked-config.ts'
+import { checkAgainstIso, injectInto, mediaConfig } from '../checked-config.ts'
 import { type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
 import { configFlag, imageBuildCommand } from './image-build.ts'
@@ -34,22 +34,22 @@ export const imageCommands: readonly Command[] = [
     path: ['image', 'inject'],
     summary: 'Add a configuration to an existing ISO',
     description:
-      'Validates the configuration first. Nothing else on the ISO changes, so the image signature stays valid.',
+      "Validates the configuration first. The image and its signature stay as they are. Another site's applications are\nleft out.",
     positionals: [{ name: 'ISO' }],
     flags: {
       config: configFlag,
       out: { type: 'string', value: 'FILE', summary: 'write a new ISO instead of modifying this one' },
     },
     examples: ['muster image inject muster.iso --config site.yaml --out site.iso'],
-    run: async ({ words, flags, terminal }) => {
+    run: async (invocation) => {
+      const { words, flags, terminal } = invocation
       const [iso = ''] = words
       const path = flags.text('config')
       if (path === undefined) throw usage('`muster image inject` needs --config FILE')
-      const config = await checkedConfig(path, terminal)
+      const config = await mediaConfig(invocation, path)
       await checkAgainstIso(config, iso)
-      const { injectConfig } = await import('../../os/image/inject.ts')
       const output = flags.text('out') ?? iso
-      injectConfig(iso, config, output)
+      await injectInto(iso, config, output, terminal)
       terminal.stderr.write(`${output} now contains the configuration from ${path}\n`)
     },
   },

@@ -74,7 +74,18 @@ async function init(invocation: Invocation): Promise<void> {
     },
     signal,
   )
-  terminal.stderr.write(`Created ${site.directory}. Back it up: its keys cannot be recreated.
+  const { base: given, k3s } = site.settings()
+  const stored = (value?: string): string | undefined =>
+    value && isAbsolute(value) ? site.stored(value) : value
+  await site.changeSettings({ base: stored(given), k3s: stored(k3s) })
+  if (site.existing('operatorKey') !== undefined) {
+    const { saveSite, printTo } = await import('../site-run.ts')
+    await (await import('../../client/folder/share.ts')).startSharing(site, printTo(invocation))
+    await saveSite(invocation, site)
+  }
+  terminal.stderr
+    .write(`Created ${site.directory}${flags.isSet('config') ? '' : ', with an operator key and a key for images'}.
+Keep it in Git, and back up ${site.path('operatorKey')}: with those two, nothing is lost.
 
 Next, in that folder:
 ${draft.nextSteps}

@@ -4,6 +4,7 @@ import { usage } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { newPassphraseOf, passphraseFlag, passphraseOf } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
+import { rememberPassphrase } from '../site-access.ts'
 
 /** Flags of the commands that write a new operator key. */
 export const lockFlags: Readonly<Record<'passphrase' | 'passphrase-file', Flag>> = {
@@ -83,6 +84,7 @@ export async function writeNewKey(invocation: Invocation, path: string, key: Ope
   const passphrase = isToLock(invocation)
     ? await newPassphraseOf(invocation, path, 'passphrase-file')
     : undefined
+  if (passphrase !== undefined) rememberPassphrase(invocation, path, passphrase)
   await writeOperatorKey(path, key, passphrase).catch((error: unknown) => {
     const cause = error instanceof Error ? (error.cause as NodeJS.ErrnoException | undefined) : undefined
     if (cause?.code === undefined) throw error

@@ -9,6 +9,7 @@ import { k3sOf, waitAndReport, waitFlags } from './lab.ts'
 
 export const labRehearseCommand: Command = {
   path: ['lab', 'rehearse'],
+  usesSite: true,
   summary: "Run this folder's site and its applications on this computer, apart from the real one",
   description: `Installs lab hosts from the ISO of \`muster iso\`, and boots its root file system in containers. Their network has no
 way out. The machine \`laptop\` on it has a copy of the site folder: \`muster lab exec laptop -- bash\`. Needs Linux and

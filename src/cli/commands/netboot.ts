@@ -7,7 +7,7 @@ import type { BootServerInit } from '../../os/netboot/server.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf, rootOf } from '../agent-access.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
-import { checkAgainstIso, checkedConfig } from '../checked-config.ts'
+import { checkAgainstIso, mediaConfig } from '../checked-config.ts'
 import {
   agentFlags,
   type Command,
@@ -158,7 +158,7 @@ async function serveIso(invocation: Invocation): Promise<void> {
   const [iso = ''] = words
   const { image, config: ofIso } = bootImageOfIso(iso)
   const path = flags.text('config')
-  const config = path === undefined ? ofIso : await checkedConfig(path, terminal)
+  const config = path === undefined ? ofIso : await mediaConfig(invocation, path)
   if (config === '') throw usage(`${iso} has no configuration: pass one with --config FILE`)
   await checkAgainstIso(config, iso)
   const lan = openLan(flags.text('interface') ?? '')
@@ -197,10 +197,8 @@ async function appsToServe(
   const { appsOnMedia, areAppsFor, readPack } = await import('../../apps/iso-pack.ts')
   const apps = await appsOnMedia(iso)
   if (apps === undefined) return undefined
-  const { networkIdOf } = await import('../../client/apps/delivery.ts')
-  const { parseFolderConfig } = await import('../../client/folder/tokens.ts')
-  const token = parseFolderConfig('site.yaml', config)?.token
-  if (await areAppsFor(token === undefined ? '' : networkIdOf(token), apps)) return () => readPack(apps)
+  const { networkOfConfig } = await import('../../client/folder/tokens.ts')
+  if (await areAppsFor(networkOfConfig(config), apps)) return () => readPack(apps)
   say(`warning: the applications of ${iso} are for another site than this configuration, and are not served`)
   return undefined
 }

@@ -1,17 +1,19 @@
 import { apiVersion } from '../../api/resources.ts'
 import type { MachineWatch } from '../../client/connect/machines.ts'
-import { MusterError, usage } from '../../errors/index.ts'
+import { MusterError } from '../../errors/index.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { rootOf } from '../agent-access.ts'
 import { type Command, type Invocation, outputFlag, rootFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 import { openSiteSocket } from '../site-access.ts'
+import { folderOf } from '../site-defaults.ts'
 
 /** Commands about machines that may not be nodes yet. */
 export const newMachineCommands: readonly Command[] = [
   {
     path: ['get', 'machines'],
+    usesSite: true,
     summary: "List the site's machines, including those that are still installing",
     description: 'Run it in the site folder. It searches the local network and the relays.',
     flags: { ...outputFlag, ...signingFlags },
@@ -29,6 +31,7 @@ export const newMachineCommands: readonly Command[] = [
   },
   {
     path: ['install', 'confirm'],
+    usesSite: true,
     summary: 'Let a waiting machine erase its disk and install',
     description: `Run it in the site folder. MACHINE is a name, address or id from \`muster get machines\`. The operator key signs for
 that disk of that machine, until it reboots.`,
@@ -63,8 +66,7 @@ that disk of that machine, until it reboots.`,
 ]
 
 export async function machineWatchOf(invocation: Invocation): Promise<MachineWatch> {
-  const { site } = invocation
-  if (site === undefined) throw usage('run this command in a site folder, which `muster init` creates')
+  const site = folderOf(invocation)
   const { MachineWatch } = await import('../../client/connect/machines.ts')
   return new MachineWatch(await openSiteSocket(invocation, site))
 }

@@ -25,6 +25,7 @@ const commonFlags: Readonly<Record<string, Flag>> = {
 export const recoveryCommands: readonly Command[] = [
   {
     path: ['restore'],
+    replacesCluster: true,
     removesKeys: true,
     subject: 'agent',
     summary: 'Restore the Kubernetes objects from a backup file, on new machines or in a running cluster',
@@ -109,10 +110,12 @@ thief has read your Secrets: change what is in them.`,
   },
   {
     path: ['heal'],
+    replacesCluster: true,
     removesKeys: true,
     subject: 'agent',
     summary: 'Reunite a site that runs as two clusters: keep one, and have the nodes of the other join it',
-    description: `Name each side by one of its nodes, and run the command on the side that you keep. Kubernetes objects are not merged.
+    description: `Name each side by one of its nodes, and run the command on the side that you keep. In a site folder, the default is to
+keep the folder's cluster and to drop the other. Kubernetes objects are not merged.
 The servers of the dropped side keep their database as an encrypted backup, which \`muster backup list\` shows.`,
     flags: {
       keep: { type: 'string', value: 'NODE', summary: 'a node of the side to keep' },
@@ -122,8 +125,10 @@ The servers of the dropped side keep their database as an encrypted backup, whic
     examples: ['muster heal --keep edge-1 --drop edge-2 --operator-key muster-operator.key'],
     run: async (invocation) => {
       const [keep, drop] = [invocation.flags.text('keep'), invocation.flags.text('drop')]
-      if (keep === undefined || drop === undefined) throw usage('name both sides: --keep NODE --drop NODE')
-      const { nodes } = await call(invocation, (client, wait) => client.heal({ ...wait, keep, drop }))
+      const kept = keep ?? invocation.site?.settings().cluster
+      if (kept === undefined || (drop === undefined && invocation.site === undefined))
+        throw usage('name both sides: --keep NODE --drop NODE')
+      const { nodes } = await call(invocation, (client, wait) => client.heal({ ...wait, keep: kept, drop }))
       invocation.terminal.stderr.write(
         `The site is one cluster again. \`muster get nodes\` shows when k3s is ready on ${nodes.join(', ')}.\n`,
       )

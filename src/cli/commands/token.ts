@@ -65,6 +65,7 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
   },
   {
     path: ['token', 'inspect'],
+    usesSite: true,
     summary: 'Validate a token and show its public parts',
     description: 'Without TOKEN, reads it from stdin, which keeps it out of the process list.',
     positionals: [{ name: 'TOKEN', optional: true }],

@@ -80,6 +80,7 @@ export const vmMachineCommands: readonly Command[] = [
   machineVerb('resume', 'Resume a paused machine', 'resumed', (lab, name) => lab.resume(name)),
   {
     path: ['vm', 'add'],
+    usesSite: true,
     summary: 'Add a machine that boots the same ISO, or another one',
     flags: {
       iso: { type: 'string', value: 'FILE', summary: "another ISO, which gets the lab's configuration" },

@@ -7,7 +7,7 @@ import type { VmAwaited, VmLab } from '../../lab/vm/vm-lab.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag, timeFlag } from '../command.ts'
-import { checkedConfig } from '../checked-config.ts'
+import { checkedConfig, injectInto } from '../checked-config.ts'
 import { formatOf, printResource } from '../render.ts'
 import { labNameFlag, refuseBesideConfig, spelledCommand, reportOutcome } from './lab-outcome.ts'
 import { archFlag, archOf, imageDirectory } from '../arch-flag.ts'
@@ -21,12 +21,11 @@ export async function vmLabOf({ flags }: Invocation): Promise<VmLab> {
 
 /** The ISO that `--iso` and `--arch` name. */
 export async function isoOf(invocation: Invocation): Promise<OtherIso> {
-  const { injectConfig } = await import('../../os/image/inject.ts')
   const architecture = archOf(invocation)
   return {
     iso: invocation.flags.text('iso') ?? `${imageDirectory(architecture, invocation.site)}/muster.iso`,
     architecture,
-    inject: async (iso, text) => injectConfig(iso, text),
+    inject: (iso, text) => injectInto(iso, text, iso, invocation.terminal),
     say: (line) => void invocation.terminal.stderr.write(`${line}\n`),
   }
 }
@@ -46,6 +45,7 @@ const networkFlag: Flag = {
 export const vmCommands: readonly Command[] = [
   {
     path: ['vm', 'up'],
+    usesSite: true,
     summary: 'Boot emulated machines from one ISO and watch them install and become a cluster',
     description: `Each machine is a QEMU process with UEFI firmware and its own disk, connected to a userspace switch. All
 machines boot the same ISO. No traffic leaves this machine, and root is not required. Without KVM, QEMU emulates

@@ -28,7 +28,7 @@ export async function confirmInstall(invocation: Invocation, watch: MachineWatch
   const disks = machine.erasable.filter(({ path }) => path === (flags.text('disk') ?? path))
   if (disks.length === 0 || (disks.length > 1 && flags.isSet('yes')))
     throw usage(`--disk must be ${machine.erasable.map(({ path }) => path).join(' or ')}`)
-  terminal.stderr.write(lossText(machine, disks))
+  terminal.stderr.write(lossText(machine, disks, invocation.site?.settings().name))
   const disk = flags.isSet('yes') ? disks[0] : await askForDisk(invocation, disks)
   if (disk === undefined) throw new MusterError('ERR_ERASE', { name, detail: 'you did not confirm it' })
   await watch.erase(machine, disk)

@@ -103,7 +103,7 @@ class MachineScreen implements Disposable {
     const { terminal } = this.#invocation
     this.#question = { key: keyOf(machine), withdrawn: new AbortController() }
     this.#asked.add(this.#question.key)
-    terminal.stderr.write(`\n${lossText(machine, machine.erasable)}`)
+    terminal.stderr.write(`\n${lossText(machine, machine.erasable, this.#invocation.site?.settings().name)}`)
     try {
       const disk = await askForDisk({ terminal, signal: this.#question.withdrawn.signal }, machine.erasable)
       if (disk !== undefined) await this.#watch.erase(machine, disk)

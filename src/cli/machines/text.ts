@@ -12,9 +12,9 @@ export const machineColumns: readonly Column<MachineItem>[] = [
 ]
 
 /** What the owner reads before a disk is erased. */
-export function lossText({ name, address }: MachineItem, disks: readonly ErasableDisk[]): string {
+export function lossText({ name, address }: MachineItem, disks: readonly ErasableDisk[], site = ''): string {
   const lines = disks.map(
     (disk, index) => `  ${disks.length > 1 ? `${index + 1}: ` : ''}${erasableText(disk)}\n`,
   )
-  return `To install ${name}${address && ` (${address})`}, all data on ${disks.length > 1 ? 'one of these disks' : 'this disk'} must be erased:\n${lines.join('')}`
+  return `To install ${name}${address && ` (${address})`}${site && ` for the site ${site}`}, all data on ${disks.length > 1 ? 'one of these disks' : 'this disk'} must be erased:\n${lines.join('')}`
 }

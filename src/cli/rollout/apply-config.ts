@@ -1,15 +1,18 @@
 import { saveApplied } from '../../client/folder/config.ts'
+import { configDigests, isConfigUnseen, noteApplied, noteSeen } from '../../client/folder/seen.ts'
 import { layout } from '../../client/folder/site-folder.ts'
+import { printable } from '../../client/review.ts'
 import type { SpecChange } from '../../client/spec-changes.ts'
 import type { ConfigPreview } from '../../client/types.ts'
 import type { SiteChange } from '../../config/index.ts'
-import type { ExitCode } from '../../errors/index.ts'
+import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { formatTable, type TableView } from '../../terminal/table.ts'
 import { clientOf } from '../agent-access.ts'
 import { usage } from '../arguments.ts'
 import { checkedConfig } from '../checked-config.ts'
 import type { Invocation } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
+import { checkInstallable } from '../site-updates.ts'
 import { rolloutOptionsOf, RolloutView } from './follow.ts'
 
 /** `muster config apply`. */
@@ -17,7 +20,8 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal, site } = invocation
   const view = new RolloutView(invocation, 'configuration')
   const options = rolloutOptionsOf(invocation, (event) => {
-    if (event.type === 'config-preview') terminal.stderr.write(settingsText(event.preview.settings))
+    if (event.type === 'config-preview')
+      terminal.stderr.write(differenceText(event.preview) + settingsText(event.preview.settings))
     view.onEvent(event)
   })
   const path = flags.text('site')
@@ -25,12 +29,31 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
   const text = await checkedConfig(path, terminal)
   const client = await clientOf(invocation)
   if (site !== undefined && !flags.isSet('dry-run')) {
+    const isOwnFile = site.stored(path) === layout.config
+    if (isOwnFile) await checkInstallable(site, terminal)
+    const quiet = { ...options, onEvent: () => undefined }
     // The folder takes only what the cluster would, and takes it first, in case the command is interrupted.
-    await client.previewConfig(text, { ...options, onEvent: () => undefined })
+    const preview = await client.previewConfig(text, quiet)
+    const current = {
+      text: await client.siteConfig(quiet),
+      wanted: (await client.rolloutStatus(quiet)).config?.id,
+    }
+    const subjects = isOwnFile ? (['config'] as const) : (['config', 'printed'] as const)
+    if (!flags.isSet('force') && isConfigUnseen(site, subjects, current, text)) {
+      terminal.stderr.write(differenceText(preview))
+      throw new MusterError('ERR_SITE_CHANGED', {
+        subject: 'settings in its configuration',
+        remedy: 'If it is not in Git, run `muster config site > site.yaml`, and repeat your edit.',
+      })
+    }
     if (await saveApplied(site, text))
       terminal.stderr.write(
         `Copied to ${site.path('config')}. Its previous text is in ${layout.configReplaced}.\n`,
       )
+    await noteSeen(site, 'config', configDigests(text))
+    const code = await view.finish(client.applyConfig(text, options))
+    if (code === 0) await noteApplied(site, text)
+    return code
   }
   if (!flags.isSet('dry-run')) return view.finish(client.applyConfig(text, options))
   const preview = await client.previewConfig(text, options)
@@ -45,6 +68,17 @@ const actions: Readonly<Record<PreviewItem['consequence'], string>> = {
   'agent-restarts': 'Restart the agent (k3s keeps running)',
   nothing: 'None',
   'left-out': 'Excluded',
+}
+
+function differenceText({ changes }: ConfigPreview): string {
+  // Install media have a delay of their own, which no node of a cluster heeds.
+  const shown = changes.filter(({ key }) => key !== 'muster.bootstrap.delay')
+  const lines = shown.flatMap(({ key, from, to }) => [
+    `${key}:`,
+    ...(from === undefined ? [] : [`  - ${valueText(from)}`]),
+    ...(to === undefined ? [] : [`  + ${valueText(to)}`]),
+  ])
+  return lines.map((line) => `${printable(line)}\n`).join('')
 }
 
 function previewText({ changes, settings, items }: ConfigPreview, view: TableView): string {

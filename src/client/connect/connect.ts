@@ -27,6 +27,7 @@ export type ConnectEvent =
 
 export interface ConnectOptions extends ConnectInit, RemoteSiteInit {
   readonly directory: string
+  readonly isWanted?: RemoteSiteInit['isWanted']
   /** Local port of the Kubernetes API; 0 takes any free one. */
   readonly apiPort: number
   /** How long the first connection may take. After that, it is retried forever. */

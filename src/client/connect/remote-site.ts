@@ -36,6 +36,15 @@ export interface RemoteSiteInit {
   readonly remembered?: readonly string[]
   /** If set, only this node is believed about who the others are. */
   readonly pinned: NodeId | undefined
+  /** Whether a cluster with these nodes is the one to talk to. By default, any with the token is. */
+  readonly isWanted?: ((clusterId: string, nodeIds: readonly NodeId[]) => boolean) | undefined
+}
+
+/** The cluster of the node that has responded. */
+export interface ClusterReport {
+  readonly id: string
+  /** The node knows of a second one. */
+  readonly isForked: boolean
 }
 
 /** A site as `muster connect` sees it: one node names the others, and each is reached by a session of its own. */
@@ -46,6 +55,9 @@ export class RemoteSite {
   #nodes: readonly MemberItem[] = []
   /** Nodes that have said that they are banned. Relays go on listing them. */
   readonly #banned = new Set<NodeId>()
+  /** Nodes of a cluster that is not wanted, with its id. */
+  readonly #foreign = new Map<NodeId, string>()
+  #cluster: ClusterReport | undefined
   /** The server that answered last. */
   #server: NodeId | undefined
 
@@ -58,6 +70,21 @@ export class RemoteSite {
     return this.#nodes
   }
 
+  /** Undefined without `isWanted`, and if that node is in no cluster. */
+  get cluster(): ClusterReport | undefined {
+    return this.#cluster
+  }
+
+  /** The id of an unwanted cluster that has responded. */
+  get otherCluster(): string | undefined {
+    return this.#foreign.values().next().value
+  }
+
+  /** Asks those nodes again: they may have joined this cluster, or be wanted now. */
+  forgetOthers(): void {
+    this.#foreign.clear()
+  }
+
   /** Finds a node if none is connected, and reads the list of nodes. Returns that node. Rejects with `KeyRefused`, or with what was tried. */
   async refresh(): Promise<NodeId> {
     const entry = this.#entry?.connection.status === 'open' ? this.#entry : await this.#enter()
@@ -66,9 +93,35 @@ export class RemoteSite {
       this.#entry = undefined
       return this.refresh()
     }
+    const { items } = await callThrough(await this.#client.openTunnel(entry, 'agent'), 'GET /v1/members')
+    const { isWanted } = this.#init
+    const cluster = isWanted && (await this.#clusterOf(entry))
+    const ids = items.flatMap(({ nodeId, role }) => (role === '' ? [] : nodeId))
+    if (cluster && !isWanted(cluster.id, ids)) {
+      for (const id of [entry.node, ...ids]) this.#foreign.set(id, cluster.id)
+      this.#entry = undefined
+      this.#nodes = this.#nodes.filter(({ nodeId }) => !this.#foreign.has(nodeId))
+      return this.refresh()
+    }
+    for (const id of ids) this.#foreign.delete(id)
     this.#entry = entry
-    this.#nodes = (await callThrough(await this.#client.openTunnel(entry, 'agent'), 'GET /v1/members')).items
+    this.#nodes = items
+    this.#cluster = cluster
     return entry.node
+  }
+
+  /** The cluster of any node that `refresh` has listed. */
+  async clusterOf(node: MemberItem): Promise<ClusterReport | undefined> {
+    return this.#clusterOf(await this.#sessionWith(node))
+  }
+
+  async #clusterOf(session: OperatorSession): Promise<ClusterReport | undefined> {
+    const { plan, conditions } = await callThrough(
+      await this.#client.openTunnel(session, 'agent'),
+      'GET /v1/status',
+    )
+    const isForked = conditions.some(({ type, reason }) => type === 'NoFork' && reason === 'TwoClusters')
+    return plan === null ? undefined : { id: plan.clusterId, isForked }
   }
 
   /** Opens a target on the node with this name or id; before there is a plan, with this hostname. */
@@ -148,7 +201,7 @@ export class RemoteSite {
   async #enter(): Promise<OperatorSession> {
     const { peers, pinned, remembered = [] } = this.#init
     const client = this.#client
-    const { present } = client
+    const present = client.present.filter((id) => !this.#foreign.has(id))
     const hints = [...client.found, ...(present.length === 0 ? remembered : [])]
     const known = this.#nodes.filter(({ role }) => role !== '').map(({ nodeId }) => nodeId)
     // Once the cluster's nodes are known, no other holder of the token can take their place.
@@ -162,6 +215,7 @@ export class RemoteSite {
     ].map(async (attempt) => {
       const session = await attempt
       if (this.#banned.has(session.node)) throw new Error(bannedText(session.node))
+      if (this.#foreign.has(session.node)) throw new Error(foreignText(this.#foreign.get(session.node)!))
       if (trusted.length === 0 || trusted.includes(session.node)) return session
       throw new Error(`node ${shortId(session.node)} answered, which is not the expected one`)
     })
@@ -176,16 +230,21 @@ export class RemoteSite {
       )
       const tried = [
         ...new Set([
-          present.length === 0 ? 'no node answers on the local network' : '',
+          client.present.length === 0 ? 'no node answers on the local network' : '',
           dhtTexts[client.publicDht?.kind ?? 'found'],
           ...relays,
           ...failures.map(errorText),
           ...[...this.#banned].map(bannedText),
+          ...[...this.#foreign.values()].map(foreignText),
         ]),
       ].filter(Boolean)
       throw failures.find((each) => each instanceof KeyRefused) ?? new Error(tried.join('; '))
     }
   }
+}
+
+function foreignText(clusterId: string): string {
+  return `another cluster with this token responds (${clusterId.slice(0, 8)}): if the site was reinstalled, run \`muster site forget-cluster\``
 }
 
 function bannedText(id: NodeId): string {

@@ -12,6 +12,7 @@ import { splitRelays, uniqueRelays } from '../../core/model/relay.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
 import { messageOf, MusterError, usage } from '../../errors/index.ts'
 import type { Environment } from '../../system/proxy.ts'
+import { hasCluster, isOwnCluster, rememberCluster } from '../folder/cluster.ts'
 import type { SiteFolder } from '../folder/site-folder.ts'
 import { tokensOf, usableConfig } from '../folder/tokens.ts'
 import { printable } from '../review.ts'
@@ -34,6 +35,9 @@ export interface SiteSocketInit {
   readonly key: () => Promise<OperatorKey>
   /** Name or id of the node to talk to. By default it is a server. */
   readonly node: string | undefined
+  /** If the folder's cluster is not found, or a node is named, another one with the token will do. */
+  readonly takesOtherCluster: boolean
+  readonly print: (line: string) => void
   readonly environment: Environment
 }
 
@@ -53,6 +57,8 @@ export class SiteSocket implements RemoteSocket {
   readonly #closing = new AbortController()
   #key: Promise<OperatorKey> | undefined
   #refusals = 0
+  #wantsAny = false
+  #hasWarned = false
   #current: SiteLink | undefined
   #chosen: Promise<{ readonly site: RemoteSite; readonly node: NodeId }> | undefined
 
@@ -115,8 +121,28 @@ export class SiteSocket implements RemoteSocket {
       role,
       addresses: endpoints.flatMap((each) => multiaddrHost(each) ?? []),
     }))
-    if (known.length > 0) await this.#init.folder.rememberNodes(known)
+    const { folder, print } = this.#init
+    const { cluster } = this.#current.site
+    const isKnown = hasCluster(folder)
+    if (cluster?.isForked && !this.#hasWarned) {
+      this.#hasWarned = true
+      const which = isKnown
+        ? `This folder stays with its own, and \`muster heal\` folds the other one in.`
+        : 'See `muster why`.'
+      print(`warning: two clusters have this site's token. ${which}`)
+    }
+    if (cluster === undefined || this.#wantsAny || (cluster.isForked && !isKnown)) return this.#current
+    await rememberCluster(folder, cluster.id, print)
+    if (known.length > 0) await folder.rememberNodes(known)
     return this.#current
+  }
+
+  /** Throws ERR_SITE_CLUSTER if only another cluster has responded. */
+  async requireOwnCluster(): Promise<void> {
+    const other = (await this.links()).map(({ site }) => site.otherCluster).find(Boolean)
+    if (other === undefined) return
+    const detail = printable(`only another cluster with its token responds (${other.slice(0, 8)})`)
+    throw new MusterError('ERR_SITE_CLUSTER', { name: this.name, detail })
   }
 
   async close(): Promise<void> {
@@ -140,7 +166,9 @@ export class SiteSocket implements RemoteSocket {
       .flatMap(({ addresses }) => addresses)
       .map((address) => `/ip${address.includes(':') ? 6 : 4}/${address}/tcp/${config.listen.port}`)
     const peers = [...new Set([...discovery.staticPeers, ...inToken.peers])]
-    return { client, site: new RemoteSite(client, { peers, remembered, pinned: undefined }) }
+    const isWanted = (id: string, nodes: readonly NodeId[]): boolean =>
+      this.#wantsAny || isOwnCluster(folder, id, nodes)
+    return { client, site: new RemoteSite(client, { peers, remembered, pinned: undefined, isWanted }) }
   }
 
   /** Retries `refresh` for a while. Throws ERR_SITE_NOT_FOUND. */
@@ -154,6 +182,13 @@ export class SiteSocket implements RemoteSocket {
         const isLate = performance.now() >= giveUpAt
         // A site that has responded may be rebooting. Callers retry that, as for any agent.
         if (error instanceof MusterError || (isLate && this.#current !== undefined)) throw error
+        if (isLate && this.#init.takesOtherCluster && !this.#wantsAny) {
+          const others = (await this.links()).filter(({ site }) => site.otherCluster !== undefined)
+          for (const { site } of others) site.forgetOthers()
+          this.#wantsAny = others.length > 0
+          if (this.#wantsAny) continue
+        }
+        if (isLate) await this.requireOwnCluster()
         if (isLate) throw new MusterError('ERR_SITE_NOT_FOUND', { path: this.path, detail: messageOf(error) })
       }
       await sleep(retryPauseMs, undefined, { signal: this.#closing.signal })
@@ -171,8 +206,15 @@ export class SiteSocket implements RemoteSocket {
     }
     const { node: name } = this.#init
     if (name !== undefined) {
-      const node = site.find(name)?.nodeId
-      if (node !== undefined) return { site, node }
+      const node = site.find(name)
+      const isOutside = node?.role === '' && site.cluster !== undefined && !this.#init.takesOtherCluster
+      const other = isOutside ? await site.clusterOf(node) : undefined
+      if (other !== undefined && other.id !== site.cluster?.id)
+        throw new MusterError('ERR_SITE_CLUSTER', {
+          name: this.name,
+          detail: `${name} is in another cluster`,
+        })
+      if (node !== undefined) return { site, node: node.nodeId }
       throw usage(`the site has no node ${name}, only ${site.nodes.map(nameOf).toSorted().join(', ')}`)
     }
     const isStarting = ({ phase }: MemberItem): number => Number(phase !== 'k3s-ready')

@@ -4,11 +4,12 @@ import { orElse } from '../../core/model/or-else.ts'
 import { parseVoucher, type SecretVoucher } from '../../core/token/voucher.ts'
 import { networkOf, withLaterToken, withValue } from '../../os/site-config/later-token.ts'
 import { readSavedText } from '../../system/saved-text.ts'
+import { networkOfFolder } from './cluster.ts'
 import type { SiteFolder } from './site-folder.ts'
 import { type FolderConfig, parseFolderConfig, usableConfig } from './tokens.ts'
 
 export function isTokenOf(site: SiteFolder, token: string): boolean {
-  return networkOf(token) === networkOf(usableConfig(site).token)
+  return networkOf(token) === networkOfFolder(site)
 }
 
 export function voucherIn({ voucher }: FolderConfig): SecretVoucher | undefined {
@@ -45,8 +46,8 @@ export async function saveApplied(site: SiteFolder, text: string): Promise<boole
 
 /** A configuration with the folder's voucher, if that is a later one for the same site. Nodes keep the one they were given. */
 export function withNewerVoucher(site: SiteFolder, text: string): string {
-  const [own, given] = [usableConfig(site), parseFolderConfig('', text)]
-  if (given === undefined || !isTokenOf(site, given.token)) return text
+  const [own, given] = [orElse(() => usableConfig(site), undefined), parseFolderConfig('', text)]
+  if (own === undefined || given === undefined || !isTokenOf(site, given.token)) return text
   const isOlder = (voucherIn(given)?.serial ?? Infinity) < (voucherIn(own)?.serial ?? 0)
   return isOlder ? withVoucher(text, given.voucher, own.voucher) : text
 }

@@ -3,42 +3,9 @@ import { dirname, join } from 'node:path'
 import { describeErrno } from '../../errors/errno.ts'
 import { MusterError } from '../../errors/index.ts'
 import { isCode, syncPath } from '../../system/files.ts'
-import { jsonText, layout, type SiteFolder, type SiteSettings } from './site-folder.ts'
-
-const ignored = `# These hold keys or the token.
-/secrets/
-/site.yaml*
-*.key
-*.token
-*.iso*
-*.img*
-*kubeconfig
-# These can be made again.
-/out/
-/nodes.json
-.muster-*
-`
-
-function noteOf({ name }: SiteSettings): string {
-  return `# ${name}
-
-This folder is a muster site. In it, every \`muster\` command knows the configuration, the keys and the nodes.
-
-**Back up \`secrets/\` and \`site.yaml\`, encrypted and away from this computer**, and again after you change the token or
-a key. Git ignores both, so a clone is no backup, and \`git clean -x\` deletes them.
-
-| File | What it is | Without it |
-|---|---|---|
-| \`${layout.operatorKey}\` | Signs changes, and opens backups. Never copy it to a node | The cluster cannot be changed or restored |
-| \`${layout.imageKey}\` | Signs images | The machines accept no rollout of an image |
-| \`${layout.secureBoot}/\` | The Secure Boot keys, if you use any | The machines boot no new image |
-| \`${layout.releaseKey}\`, \`${layout.appsKey}\` | Sign applications, and open their secrets, if you have any | Build the releases and enter the secrets again |
-| \`${layout.config}\` | Every machine's configuration, with the token. Edit it, then run \`muster config apply\` | Copy \`${layout.configCopy}\` |
-| \`${layout.settings}\` | The k3s of new images, and the paths of keys that are elsewhere | This is an ordinary folder |
-
-An ISO contains the token too: anyone who has it can add machines.
-`
-}
+import type { SiteSettings } from './settings.ts'
+import { ignoredText, readmeOf } from './share.ts'
+import { jsonText, layout, type SiteFolder } from './site-folder.ts'
 
 /** Throws ERR_SITE_EXISTS unless the directory is missing or empty. */
 export async function requireEmpty({ directory }: SiteFolder): Promise<void> {
@@ -78,9 +45,9 @@ export async function createFolder(
       const path = undo.adopt(join(directory, name), (each) => rm(each, { force: true }))
       await writeFile(path, text, { mode: 0o600, flush: true })
     }
-    await write('.gitignore', ignored)
+    await write(layout.ignored, ignoredText)
     await writeKeys()
-    await write('README.md', noteOf(settings))
+    await write('README.md', readmeOf(settings))
     await write(layout.config, config)
     await write(layout.configCopy, config)
     await syncPath(secrets)

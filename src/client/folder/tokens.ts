@@ -1,7 +1,8 @@
 import { rm } from 'node:fs/promises'
-import { readConfig } from '../../config/index.ts'
+import { type AgentConfig, readConfig } from '../../config/index.ts'
 import { orElse } from '../../core/model/or-else.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
+import { networkOf } from '../../os/site-config/later-token.ts'
 import { readIfThere } from '../../system/files.ts'
 import { readSavedText } from '../../system/saved-text.ts'
 import { jsonText, type SiteFolder } from './site-folder.ts'
@@ -23,18 +24,36 @@ export interface FolderConfig {
   readonly voucher: string
 }
 
+/** One command reads the same text many times. */
+let last: { readonly text: string; readonly config: AgentConfig | undefined } | undefined
+
 /** Undefined for a text with errors, or without a token. */
 export function parseFolderConfig(path: string, text: string): FolderConfig | undefined {
-  const { token, voucher = '' } = readConfig([{ path, text }], 'agent').config ?? {}
-  return token ? { path, text, token, voucher } : undefined
+  if (last?.text !== text) last = { text, config: readConfig([{ path, text }], 'agent').config }
+  const { token, voucher = '' } = last.config ?? {}
+  return token && networkOf(token) !== undefined ? { path, text, token, voucher } : undefined
+}
+
+/** Id of the network of a configuration's token; empty if it has none. */
+export function networkOfConfig(text: string): string {
+  return networkOf(parseFolderConfig('', text)?.token ?? '') ?? ''
+}
+
+function configIn(path: string): FolderConfig | undefined {
+  return orElse(() => parseFolderConfig(path, readSavedText(path)), undefined)
+}
+
+/** Undefined while `site.yaml` is missing or has errors. */
+export function ownConfig(site: SiteFolder): FolderConfig | undefined {
+  return configIn(site.path('config'))
 }
 
 /** The configuration or, while that is half edited or emptied by `> site.yaml`, its copy. Throws ERR_SITE_FOLDER. */
 export function usableConfig(site: SiteFolder): FolderConfig {
-  const read = (path: string): FolderConfig | undefined =>
-    orElse(() => parseFolderConfig(path, readSavedText(path)), undefined)
-  const config = read(site.path('config')) ?? read(site.path('configCopy'))
+  const config = ownConfig(site) ?? configIn(site.path('configCopy'))
   if (config !== undefined) return config
+  if (site.isShared && site.local().vault === undefined)
+    throw new MusterError('ERR_SITE_CLONE', { path: site.path('operatorKey') })
   const detail = 'it is missing, has errors, or has no `muster.token`'
   throw new MusterError('ERR_SITE_FOLDER', { path: site.path('config'), detail })
 }

@@ -10,9 +10,11 @@ import { canonical } from '../../os/site-config/later-token.ts'
 import { exists, writeDurably } from '../../system/files.ts'
 import { secretDigest } from '../admission.ts'
 import { readOperatorKey } from '../operator.ts'
+import { hasCluster } from './cluster.ts'
 import { isTokenOf, saveSecrets } from './config.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 import { readPending, usableConfig, writePending } from './tokens.ts'
+import { changeOperators } from './vault.ts'
 
 /** What one node reports. It may lag or lie, so the folder takes no older token from it, and no key that the owner lacks. */
 export interface NodeReport {
@@ -40,6 +42,8 @@ export async function updateFolder(site: SiteFolder, report: NodeReport, user: F
   if (isRemoved((await publicKeyIn(site.path('operatorKey'))) ?? own.operatorKey))
     await replaceKey(site, pending.signer, operators, user)
   const held = await publicKeyIn(site.path('operatorKey'))
+  // A node can only take keys away, and not the last one.
+  await changeOperators(site, access.revoked?.keys.filter((key) => key !== held) ?? [], false)
   if (isRemoved(token.operatorKey) && held !== undefined && operators.includes(held)) {
     if (access.admission === 'open' || held === reported.operatorKey) token = { ...token, operatorKey: held }
     else
@@ -61,6 +65,18 @@ export async function updateFolder(site: SiteFolder, report: NodeReport, user: F
   const outdated = pending.tokens.slice(0, taken + 1)
   const tokens = (await readPending(site)).tokens.filter((each) => !outdated.includes(each))
   await writePending(site, { ...pending, tokens, isOpen: pending.isOpen && access.serial > access.applied })
+}
+
+/** Whether the site runs, and the folder's token names another operator key than this one. */
+export async function lacksTokenKey(site: SiteFolder, keyPath: string): Promise<boolean> {
+  return hasCluster(site) && (await publicKeyIn(keyPath)) !== tokenOf(usableConfig(site).token).operatorKey
+}
+
+/** For after a key has admitted all nodes: a new machine trusts only those that the key in its token has admitted. */
+export async function nameKeyInToken(site: SiteFolder, keyPath: string): Promise<void> {
+  const [token, operatorKey] = [tokenOf(usableConfig(site).token), await publicKeyIn(keyPath)]
+  if (operatorKey !== undefined && operatorKey !== token.operatorKey)
+    await saveSecrets(site, { token: formatToken({ ...token, operatorKey }, tokenPrimitives) })
 }
 
 /** Follows a rotation that was made elsewhere. */
@@ -92,12 +108,13 @@ async function replaceKey(
   const key = signer && (await publicKeyIn(signer))
   if (signer === undefined || key === undefined || !operators.includes(key))
     return print(
-      `warning: this folder's operator key was removed. Set "operatorKey" in ${layout.settings} to the path of a valid one.`,
+      "warning: this folder's operator key was removed. Name a valid one with `muster site accept --operator-key FILE`.",
     )
   const operatorKey = `secrets/operator-${key.slice(0, 12)}.key`
   const path = join(site.directory, operatorKey)
   if (!(await exists(path))) await writeDurably(path, await readFile(signer), 0o600)
-  await site.changeSettings({ operatorKey })
+  await site.useOperatorKey(path)
+  await changeOperators(site, [key], true)
   return print(`This folder signs with ${operatorKey}, a copy of ${signer}.`)
 }
 

@@ -21,7 +21,13 @@ interface Side {
 export async function heal(session: Session, options: HealOptions): Promise<HealResult> {
   const site = await readSite(session)
   const sides = sidesOf(site)
-  const [keep, drop] = [findSide(sides, options.keep), findSide(sides, options.drop)]
+  const keep = findSide(sides, options.keep)
+  const [only, third] = sides.filter((side) => side !== keep)
+  if (options.drop === undefined && only === undefined)
+    throw refused('no other cluster is known', '`muster why` says whether there is another one.')
+  if (options.drop === undefined && third !== undefined)
+    throw usage('there are several other sides: pass --drop NODE')
+  const drop = options.drop === undefined ? only! : findSide(sides, options.drop)
   if (keep === drop)
     throw refused(
       `${options.keep} and ${options.drop} are on the same side`,

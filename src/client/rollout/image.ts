@@ -3,13 +3,7 @@ import { apiVersion, type RegistryImageResource, type RolloutResource } from '..
 import { MusterError, usage } from '../../errors/index.ts'
 import { isInRegistry } from '../../os/model/source-name.ts'
 import type { Session } from '../session.ts'
-import type {
-  ImagePreviewOptions,
-  ImageRolloutOptions,
-  RolloutPreview,
-  RolloutResult,
-  StrategyOptions,
-} from '../types.ts'
+import type { ImagePreviewOptions, ImageRolloutOptions, RolloutPreview, RolloutResult } from '../types.ts'
 import { channelOf, lookUpImage, reviewImage } from './registry-image.ts'
 import { readClusterRollout, type StartSettings, startSettings } from './requests.ts'
 import { rollOut } from './start.ts'
@@ -73,7 +67,7 @@ async function withCheckedImage<T>(
   session: Session,
   source: string | readonly string[],
   current: RolloutResource,
-  options: StrategyOptions,
+  options: ImagePreviewOptions,
   use: (image: FoundImage, settings: StartSettings) => Promise<T>,
 ): Promise<T> {
   const { keys } = await session.call('GET /v1/image-keys')
@@ -86,6 +80,7 @@ async function withCheckedImage<T>(
     architecture,
     needsSet: mayBeMixed(current, without),
     signal: session.signal,
+    ownKeys: options.imageKeys,
   }
   const reference = onlyOf(source)
   const suffix = isMixed(current.items, without) ? imageSetSuffix : ''

@@ -20,12 +20,13 @@ interface Site {
   readonly architecture: Architecture
   readonly needsSet: boolean
   readonly signal: AbortSignal
+  readonly ownKeys?: readonly string[] | undefined
 }
 
 /** Opens images of different architectures, and returns what the site needs. Throws ERR_IMAGE_SET, and as `openSiteImage`. */
 export async function openLocalImages(
   sources: readonly string[],
-  { keys, architecture, needsSet, signal }: Site,
+  { keys, architecture, needsSet, signal, ownKeys }: Site,
 ): Promise<LocalImage> {
   const images: Partial<Record<Architecture, SiteImage>> = {}
   const opened: SiteImage[] = []
@@ -33,7 +34,7 @@ export async function openLocalImages(
   try {
     for (const source of sources) {
       const user = { architecture, signal, takesAnyArchitecture: sources.length > 1 }
-      const image = await openSiteImage(await referenceOf(source), keys, user)
+      const image = await openSiteImage(await referenceOf(source), keys, user, ownKeys)
       opened.push(image)
       if (image.architecture in images)
         throw new MusterError('ERR_IMAGE_SET', { detail: `two of them are for ${image.architecture}` })

@@ -149,7 +149,7 @@ const bootstrap: z.ZodType<BootstrapBlock | undefined> = z
       'Bootstrap a one-node cluster that other nodes join later. Same as `expect: 1`. If several nodes are powered on together, none of them bootstraps; use `expect` instead.',
     ),
     delay: duration(
-      'How long the agent waits after starting before it votes on bootstrap, so that it can discover any extra nodes first. With `0s`, a node under `expect: 1` or `auto` listens for a minute after it gets a link or an address. A delay such as `10s` shortens that, for switches that forward immediately.',
+      'How long the agent waits after starting before it votes on bootstrap, so that it can discover any extra nodes first. With `0s`, a node under `expect: 1` or `auto` listens for a minute after it gets a link or an address. A delay such as `10s` shortens that, for switches that forward immediately. With a year (`8760h`) or more, the machine only joins.',
       0,
     ),
     auto: flag(

@@ -22,6 +22,7 @@ export type SigningLabel =
   | 'muster/app-release/1'
   | 'muster/app-request/1'
   | 'muster/site/1'
+  | 'muster/site-secrets/1'
   | 'muster/connect/1'
   | 'muster/erase/1'
   | 'muster/netboot/1'

@@ -93,6 +93,7 @@ export function offerBootstrap(situation: BootstrapSituation): BootstrapOffer {
     return wait('plan', 0, 1, [], message)
   }
   if (!situation.isLetIn) return { kind: 'refused', reason: 'NotLetIn', message: notLetIn }
+  if (holdMs >= joinOnlyMs) return wait('plan', 0, 1, [], joinsOnly)
   const crowded = tooMany(situation)
   if (crowded !== undefined) return { kind: 'refused', ...crowded }
   const ready = founders(situation)
@@ -133,6 +134,12 @@ export function offerBootstrap(situation: BootstrapSituation): BootstrapOffer {
   }
   return { kind: 'offer', terms }
 }
+
+/** Of a delay of a year, this much is left after any plausible uptime. */
+const joinOnlyMs: number = 180 * 86_400_000
+
+const joinsOnly =
+  'this machine only joins, and has not found its cluster: check its network. If all other machines are lost, run `muster site forget-cluster` and `muster iso`, and install it again'
 
 const notLetIn = 'this machine is not admitted, so it cannot bootstrap a cluster'
 

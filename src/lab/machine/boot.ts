@@ -2,10 +2,10 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 
 import { dirname, join } from 'node:path'
 import { isCode } from '../../system/files.ts'
 import { countedDown } from '../../os/model/entry-name.ts'
-import { espPaths, systemPaths } from '../../os/model/layout.ts'
+import { espPaths, kernelParameters, systemPaths } from '../../os/model/layout.ts'
 import type { EntryFacts } from '../../os/model/slots.ts'
 import { nextEntry } from '../../os/model/slots.ts'
-import { readUki, type UkiFacts } from '../../os/model/uki.ts'
+import { kernelParameterOf, readUki, type UkiFacts } from '../../os/model/uki.ts'
 import { diskPath, findSlot } from './disk.ts'
 import type { LabFault } from './lab-image.ts'
 import { labImageIn } from './lab-image.ts'
@@ -33,6 +33,12 @@ export function startNextImage(root: string): StartedImage {
     writeFileSync(join(root, path), text)
   }
   write(systemPaths.release, `ID=muster\nID_LIKE=debian\nIMAGE_VERSION=${version}\nMUSTER_EPOCH=1\n`)
+  const key = kernelParameterOf(readFileSync(entry.path), kernelParameters.key)
+  if (key !== '')
+    write(
+      `${systemPaths.imageKeys}/owner.pem`,
+      `-----BEGIN PUBLIC KEY-----\n${key}\n-----END PUBLIC KEY-----\n`,
+    )
   const boot = { mode: 'installed', imageId, disk: join(root, diskPath), partition: slot.partition }
   write(systemPaths.boot, `${JSON.stringify(boot)}\n`)
   return { version, fault: faults[placeOf(root, imageId)] ?? faults[0] ?? '' }

@@ -1,6 +1,7 @@
 import { constants, existsSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
+import { forgetCluster } from '../../client/folder/cluster.ts'
 import { layout, SiteFolder } from '../../client/folder/site-folder.ts'
 import type { Resident } from '../places.ts'
 import type { LabState } from '../state.ts'
@@ -19,7 +20,12 @@ export async function copyFolder(site: SiteFolder, directory: string): Promise<S
   const options = { recursive: true, dereference: true, mode: constants.COPYFILE_FICLONE, filter }
   await cp(site.directory, directory, options)
   const copy = new SiteFolder(directory)
-  const settings = site.settings()
+  const settings = {
+    ...site.settings(),
+    ...(site.local().operatorKey && { operatorKey: site.path('operatorKey') }),
+  }
+  await forgetCluster(copy)
+  await copy.changeLocal({ operatorKey: undefined })
   for (const key of ['operatorKey', 'imageKey', 'secureBoot'] as const) {
     if (settings[key] === undefined) continue
     const inFolder = relative(site.directory, site.path(key))

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import type { SiteFolder } from '../../client/folder/site-folder.ts'
 import { tokenOf } from '../../components/keys.ts'
-import { readConfig } from '../../config/index.ts'
+import { readConfig, withoutJoinDelay } from '../../config/index.ts'
 import { usage } from '../../errors/index.ts'
 import { openMedia } from '../../os/image/media.ts'
 import { signingKey } from '../../os/image/signing.ts'
@@ -55,7 +55,9 @@ export function rehearsalOf(site: SiteFolder, imageKeyPath: string): Rehearsal {
     throw usage(
       `${iso} has a muster older than 0.5.0, which cannot be rehearsed: ${remedy} with a newer base`,
     )
-  const { config, leftOut } = withoutHardware(`${media.read(imageFiles.config).toString().trimEnd()}\n`)
+  const { config, leftOut } = withoutHardware(
+    withoutJoinDelay(`${media.read(imageFiles.config).toString().trimEnd()}\n`),
+  )
   const imageKey = signingKey(imageKeyPath, false).publicPem
   return {
     site,

@@ -9,8 +9,14 @@ import { fileOf, openMedia, paddedConfig } from './media.ts'
  * Puts a cloud-config into a finished ISO by overwriting the file of fixed size that holds it. The caller has checked
  * the configuration. With another `output`, the ISO does not change, and the copy gets its name when it is complete.
  * Throws ERR_IMAGE_UNKNOWN, ERR_IMAGE_CONFIG_SIZE.
+ * @param prepare changes the ISO, or its copy, first
  */
-export function injectConfig(iso: string, config: string, output: string = iso): void {
+export function injectConfig(
+  iso: string,
+  config: string,
+  output: string = iso,
+  prepare?: (iso: string) => unknown,
+): void {
   const medium = openMedia(iso)
   if (medium.form !== 'iso')
     throw new MusterError('ERR_IMAGE_UNKNOWN', { path: iso, detail: 'it is a directory' })
@@ -21,11 +27,13 @@ export function injectConfig(iso: string, config: string, output: string = iso):
   }
   const bytes = paddedConfig(config, mediaConfigBytes)
   if (output === iso) {
+    prepare?.(iso)
     writeAt(iso, bytes, place.offset)
     return
   }
   replaceFileSync(output, (part) => {
     copyFileSync(iso, part, constants.COPYFILE_FICLONE)
+    prepare?.(part)
     writeAt(part, bytes, place.offset)
   })
 }

@@ -1,7 +1,13 @@
+import { sign } from 'node:crypto'
 import { createInstaller } from '../wiring/installer.ts'
 import { MusterError } from '../../errors/index.ts'
 import { imageFiles } from '../model/layout.ts'
-import type { Architecture } from '../model/manifest.ts'
+import {
+  type Architecture,
+  manifestBytesMax,
+  signatureBytes,
+  type VerifySignature,
+} from '../model/manifest.ts'
 import type { ImageSource } from '../ports.ts'
 import type { OfferedImage } from '../releases/chunk-store.ts'
 import { offerImage } from './offer-image.ts'
@@ -24,17 +30,20 @@ export interface SiteImage {
  * Opens an image for the machines of a site, which trust these keys (PEM). Throws ERR_SITE_SIGNATURE, ERR_IMAGE_SOURCE,
  * ERR_IMAGE_DAMAGED.
  * @param reference `dir:PATH`, `file:PATH` or `oci:…`
+ * @param ownKeys the owner's private image keys, the present one first
  */
 export async function openSiteImage(
   reference: string,
   keys: readonly string[],
   user: Omit<RegistryUser, 'root'> = {},
+  ownKeys: readonly string[] = [],
 ): Promise<SiteImage> {
   const installer = withRegistries(createInstaller(), { ...user, root: '' })
-  const source = await installer.openSource(reference)
-  const close = (): Promise<void> => source.close()
+  const opened = await installer.openSource(reference)
+  const close = (): Promise<void> => opened.close()
   try {
     const verify = installer.trustKeys(keys)
+    const source = await signedForSite(opened, verify, ownKeys)
     const { manifest } = await openImage(source, verify).catch((error: unknown) => {
       throw untrusted(reference, error)
     })
@@ -44,6 +53,31 @@ export async function openSiteImage(
   } catch (error) {
     await close()
     throw error
+  }
+}
+
+/** The first image with a new key needs a signature of the key that it replaces. */
+async function signedForSite(
+  source: ImageSource,
+  isTrusted: VerifySignature,
+  [present, ...former]: readonly string[],
+): Promise<ImageSource> {
+  if (present === undefined || former.length === 0) return source
+  const manifest = await source.read(imageFiles.manifest, manifestBytesMax)
+  const own = await source.read(imageFiles.signature, signatureBytes)
+  if (!manifest || !own || isTrusted(manifest, own) || !sign(null, manifest, present).equals(own))
+    return source
+  const signature = former.map((key) => sign(null, manifest, key)).find((each) => isTrusted(manifest, each))
+  if (signature === undefined) return source
+  return {
+    name: source.name,
+    read: async (file, most) => (file === imageFiles.signature ? signature : source.read(file, most)),
+    async *open(file, part) {
+      if (file === imageFiles.signature)
+        yield signature.subarray(part?.offset, part && part.offset + part.bytes)
+      else yield* source.open(file, part)
+    },
+    close: () => source.close(),
   }
 }
 

@@ -42,16 +42,14 @@ export function encodeEditableRecipes(recipes: Readonly<Record<string, Recipe>>)
   return Buffer.concat([deflateSync(JSON.stringify(recipes), { level: 0 }), Buffer.alloc(4_096)])
 }
 
-/** Recipes for entries in which a text was replaced by one of equal length, and which have these hashes afterwards. */
+/** Recipes for entries whose text was edited without a change of length, and which have these hashes afterwards. */
 export function editRecipes(
   encoded: Buffer,
-  [from, to]: readonly [string, string],
+  edit: (text: string) => string,
   hashes: Readonly<Record<string, string>>,
 ): Buffer {
   const edited = Object.entries(decodeRecipes(encoded)).map(([name, recipe]): [string, Recipe] => {
-    const parts = recipe.parts.map((part) =>
-      typeof part === 'string' ? btoa(atob(part).replace(from, to)) : part,
-    )
+    const parts = recipe.parts.map((part) => (typeof part === 'string' ? btoa(edit(atob(part))) : part))
     return [name, { sha256: hashes[name] ?? recipe.sha256, parts }]
   })
   return Buffer.concat([encodeEditableRecipes(Object.fromEntries(edited))], encoded.length)

@@ -1,3 +1,4 @@
+import { settingsDigest } from '../../../apps/settings-digest.ts'
 import type { AppItem } from '../../../api/app-resources.ts'
 import { admit, lapseOf } from '../../../apps/admit.ts'
 import { appLimits } from '../../../apps/limits.ts'
@@ -240,6 +241,7 @@ export class Coordinator implements Controller {
       wanted: versionOf(wanted),
       running: versionOf(running),
       previous: versionOf(rollbackTarget(record)),
+      ...(wanted && { settings: settingsDigest(wanted) }),
       isRollback: record.isRollback,
       channel: delegation?.channel ?? '',
       lacking: lacking.map((node) => node.name),

@@ -73,6 +73,7 @@ export const itemsCodec: Codec<readonly AppItem[]> = list(
     wanted: nullable(version),
     running: nullable(version),
     previous: nullable(version),
+    settings: { read: (value, path) => (value === undefined ? undefined : hashCodec.read(value, path)) },
     isRollback: boolean,
     channel: message,
     lacking: list(message, membersMax),

@@ -12,12 +12,15 @@ import { writeAll } from '../inject.ts'
 import { fileOf, type InstallMedia, openMedia, paddedConfig } from '../media.ts'
 import { signBytes, type SigningKey } from '../signing.ts'
 import { blankKey, keyText, unusable } from './header.ts'
+import { resizeManifest, saltAgain, withVersion } from './other-version.ts'
 import type { OpenBase } from './read-base.ts'
 
 export interface Owner {
   readonly key: SigningKey
   /** Cloud-config, checked by the caller. */
   readonly config: string
+  /** By default, that of the base. */
+  readonly version?: string
   /** May refuse the verified ISO, before that replaces the previous one. */
   readonly check: (iso: string) => Promise<void>
   readonly signal: AbortSignal
@@ -40,15 +43,16 @@ export async function writeOwnerIso(base: OpenBase, output: string, owner: Owner
     await copyVerified(base, file, owner)
     await owner.check(part)
     const media = openMedia(part)
-    const manifest = insertKey(base, media, file.fd, owner.key)
+    const manifest = fillEntries(base, media, file.fd, owner)
     const encoded = encodeManifest(manifest)
+    if (manifest.version !== base.header.version) resizeManifest(base.name, media, file.fd, encoded.length)
     const files = {
       [imageFiles.manifest]: encoded,
       [imageFiles.signature]: signBytes(encoded, owner.key),
       [imageFiles.config]: config,
     }
     for (const [name, content] of Object.entries(files)) {
-      const { offset, bytes } = fileOf(media, name)
+      const { offset, bytes } = fileOf(openMedia(part), name)
       if (bytes !== content.length) throw unusable(base.name, `its ${name} needs another version of muster`)
       writeAll(file.fd, content, offset)
     }
@@ -80,28 +84,40 @@ async function copyVerified(base: OpenBase, file: FileHandle, { signal, onProgre
   if (hash.digest('hex') !== header.sha256) throw unusable(name, 'its content does not match its signature')
 }
 
-/** Puts the owner's public key into every boot entry. Returns the manifest with their new digests. */
-function insertKey(
+/** An entry's os-release and command line lie within so many bytes before its blank. */
+const textsBytes = 16_384
+
+/** Puts the owner's public key and version into every boot entry. Returns the manifest with their new digests. */
+function fillEntries(
   { name, header }: OpenBase,
   media: InstallMedia,
   fd: number,
-  key: SigningKey,
+  { key, version = header.version }: Owner,
 ): ImageManifest {
   const parsed = parseManifest(media.read(imageFiles.manifest))
   const sections = readSections(media.read(imageFiles.installed, ukiHeadBytes))
   const section = sections?.find((each) => each.name === recipesSection)
   if (!parsed.ok || section === undefined) throw unusable(name, 'its ISO needs another version of muster')
   const argument = `${kernelParameters.key}=${keyText(key.privateKey)}`
-  for (const offset of header.blanks) writeAll(fd, Buffer.from(argument), offset)
+  const before = parsed.manifest
+  const after =
+    version === before.version ? before : { ...before, version, ...saltAgain(media, fd, before, version) }
+  const edit = (text: string): string => withVersion(name, text, before, after).replace(blankKey, argument)
+  for (const blank of header.blanks) {
+    const start = Math.max(0, blank - textsBytes)
+    const text = Buffer.from(readAt(fd, start, blank + blankKey.length - start)!).toString('latin1')
+    writeAll(fd, Buffer.from(edit(text), 'latin1'), start)
+  }
 
   // The installed entry describes two others, so its digest comes last.
   const digest = (file: string): FileDigest => digestOf(fd, fileOf(media, file))
   const recovery = digest(imageFiles.recovery)
   const hashes = { [imageFiles.recovery]: recovery.sha256, [netbootFile]: digest(netbootFile).sha256 }
   const offset = fileOf(media, imageFiles.installed).offset + section.fileOffset
-  writeAll(fd, editRecipes(readAt(fd, offset, usedBytes(section))!, [blankKey, argument], hashes), offset)
+  writeAll(fd, editRecipes(readAt(fd, offset, usedBytes(section))!, edit, hashes), offset)
   const changed = { [imageFiles.recovery]: recovery, [imageFiles.installed]: digest(imageFiles.installed) }
-  return { ...parsed.manifest, files: { ...parsed.manifest.files, ...changed } }
+  const root = after === before ? {} : { [imageFiles.root]: digest(imageFiles.root) }
+  return { ...after, files: { ...before.files, ...changed, ...root } }
 }
 
 function digestOf(fd: number, { offset, bytes }: ReturnType<typeof fileOf>): FileDigest {

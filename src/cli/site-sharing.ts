@@ -1,0 +1,80 @@
+import { generateKeyPairSync } from 'node:crypto'
+import { basename } from 'node:path'
+import { replaceAppsKey } from '../client/folder/apps.ts'
+import { requireOwnToken } from '../client/folder/cluster.ts'
+import { replaceKeyFile } from '../client/folder/keys.ts'
+import { ignoredText, readmeOf, startSharing } from '../client/folder/share.ts'
+import { layout, type SiteFolder } from '../client/folder/site-folder.ts'
+import { syncFolder } from '../client/folder/sync.ts'
+import { ownConfig } from '../client/folder/tokens.ts'
+import { readOperatorKey } from '../client/operator.ts'
+import { MusterError, usage } from '../errors/index.ts'
+import type { Invocation } from './command.ts'
+import { isAnsweredYes } from './operator-key.ts'
+import { recipeOfIsos } from './iso/recipe.ts'
+import { printTo, syncUserOf } from './site-run.ts'
+
+/** `muster site accept`. */
+export async function accept(invocation: Invocation, site: SiteFolder): Promise<void> {
+  const { flags, terminal } = invocation
+  const path = flags.text('key') ?? ''
+  const isNewKey = site.stored(path) !== site.stored(site.path('operatorKey'))
+  if (isNewKey) await readOperatorKey(path)
+  const consent = async (text: string): Promise<void> => {
+    terminal.stderr.write(text)
+    if (terminal.stdin.isTTY === true && !(await isAnsweredYes(invocation, 'Accept these changes?')))
+      throw new MusterError('ERR_SITE_UNREVIEWED')
+  }
+  requireOwnToken(site)
+  await syncFolder(site, syncUserOf(invocation, site, consent))
+  if (isNewKey) await site.useOperatorKey(path)
+  printTo(invocation)(`The folder of ${site.settings().name} is up to date, and signs with ${path}.`)
+}
+
+/** The lines of 0.4.0 that the new text lacks. */
+const formerLines = /^(# These (hold keys or the token|can be made again)\.|\/site\.yaml\*|\/nodes\.json)$/
+
+/** `muster site convert`. */
+export async function convert(invocation: Invocation, site: SiteFolder): Promise<void> {
+  const print = printTo(invocation)
+  if (site.isShared) return print('This folder is converted already.')
+  if (ownConfig(site) === undefined)
+    throw usage(`${layout.config} is missing, has errors, or has no token: see \`muster config validate\``)
+  const path = invocation.flags.text('key') ?? ''
+  await readOperatorKey(path)
+  const known = ignoredText.split('\n')
+  const own = (site.text(layout.ignored) ?? '').split('\n')
+  const kept = own.filter((line) => !known.includes(line) && !formerLines.test(line))
+  await site.write('ignored', ignoredText + kept.map((line) => `${line}\n`).join(''))
+  const readme = site.text('README.md')
+  if (readme !== undefined) await site.writeFile(`${layout.oldKeys}-README.md`, readme)
+  await site.writeFile('README.md', readmeOf(site.settings()))
+  const { base, k3s, image } = site.settings()
+  const inFolder = (source: string | undefined): string | undefined =>
+    source?.startsWith(site.directory) === true ? site.stored(source) : source
+  const recipe = image ?? recipeOfIsos(site)
+  await site.changeSettings({ base: inFolder(base), k3s: inFolder(k3s), ...(recipe && { image: recipe }) })
+  await startSharing(site, print)
+  if (site.stored(path) !== site.stored(site.path('operatorKey'))) await site.useOperatorKey(path)
+  print(`Converted. Run \`muster operator add KEY\` once for each other operator key, so that it opens ${layout.vault}.
+Pass the next \`muster iso\` the flags of the last one: the folder remembers them from then on.`)
+}
+
+const nextSteps = {
+  image: 'Run `muster site upgrade`. The nodes trust the previous key until they run that image.',
+  release: 'Build your releases again, and apply them. A delegation to the previous key lasts until then.',
+  apps: 'If the previous key was stolen, change the secrets too. Then run `muster app apply` and `muster iso`.',
+} as const
+
+/** `muster key replace`. */
+export async function replaceKeys(invocation: Invocation, site: SiteFolder): Promise<void> {
+  const wrong = invocation.words.find((word) => !Object.hasOwn(nextSteps, word))
+  if (wrong !== undefined)
+    throw usage(`KIND must be image, release or apps, not '${wrong}'. docs/guides/keys.md has the other keys`)
+  for (const kind of new Set(invocation.words as readonly (keyof typeof nextSteps)[])) {
+    const path = site.path(`${kind}Key`)
+    const pem = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
+    await (kind === 'apps' ? replaceAppsKey(site) : replaceKeyFile(site, path, Buffer.from(pem)))
+    printTo(invocation)(`${basename(path)} is new. ${nextSteps[kind]}`)
+  }
+}

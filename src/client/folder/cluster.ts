@@ -1,0 +1,63 @@
+import { rm } from 'node:fs/promises'
+import { orElse } from '../../core/model/or-else.ts'
+import { MusterError } from '../../errors/index.ts'
+import { networkOf } from '../../os/site-config/later-token.ts'
+import { layout, type SiteFolder } from './site-folder.ts'
+import { ownConfig, usableConfig } from './tokens.ts'
+
+// One token can bootstrap several clusters. A folder stays with the first that it reaches, until its owner says otherwise.
+
+/** Id of the folder's network; undefined if it has neither a token nor a cluster. */
+export function networkOfFolder(site: SiteFolder): string | undefined {
+  return site.settings().network ?? orElse(() => networkOf(usableConfig(site).token), undefined)
+}
+
+/** Whether a cluster with these nodes is the folder's. A folder of 0.4.0 knows only nodes. */
+export function isOwnCluster(site: SiteFolder, clusterId: string, nodeIds: readonly string[]): boolean {
+  const { cluster } = site.settings()
+  if (cluster !== undefined) return cluster === clusterId
+  const known = site.nodes().flatMap(({ nodeId }) => nodeId ?? [])
+  return known.length === 0 || known.some((id) => nodeIds.includes(id))
+}
+
+/** Whether the site has been bootstrapped, as far as the folder knows. */
+export function hasCluster(site: SiteFolder): boolean {
+  return site.settings().cluster !== undefined || site.nodes().length > 0
+}
+
+/** A folder that is read-only remembers nothing. */
+export async function rememberCluster(
+  site: SiteFolder,
+  cluster: string,
+  print: (line: string) => void,
+): Promise<void> {
+  const { name, cluster: before } = site.settings()
+  if (cluster === before || !/^[\da-f]+$/.test(cluster)) return
+  try {
+    await site.changeSettings({ network: networkOfFolder(site), cluster })
+  } catch {
+    return
+  }
+  const media =
+    before === undefined && site.isos().length > 0
+      ? ' The first ISO could bootstrap a second one, so run `muster iso` before you install more machines.'
+      : ''
+  print(`The site ${name} is the cluster ${cluster.slice(0, 8)}, and this folder stays with it.${media}`)
+}
+
+export async function forgetCluster(site: SiteFolder): Promise<void> {
+  await site.changeSettings({ network: undefined, cluster: undefined })
+  await rm(site.path('nodes'), { force: true })
+  await site.changeLocal({ seen: undefined })
+}
+
+/** Throws ERR_SITE_CLUSTER if another site's token was put into the configuration. */
+export function requireOwnToken(site: SiteFolder): void {
+  const { name, network } = site.settings()
+  const token = ownConfig(site)?.token
+  if (network === undefined || token === undefined || networkOf(token) === network) return
+  throw new MusterError('ERR_SITE_CLUSTER', {
+    name,
+    detail: `${layout.config} has the token of another site`,
+  })
+}

@@ -1,0 +1,111 @@
+// Proves that the next ISO of a site folder is the last one plus what has changed.
+import { copyFileSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { stepOf } from '../../src/cli/iso/recipe.ts'
+import { FlagValues, type Invocation } from '../../src/cli/command.ts'
+import { isoCommand } from '../../src/cli/commands/iso.ts'
+import { readConfig } from '../../src/config/index.ts'
+import { verifiesFully } from '../../src/lab/machine/small-image.ts'
+import { openMedia } from '../../src/os/image/media.ts'
+import type { ImageManifest } from '../../src/os/model/manifest.ts'
+import { readUki } from '../../src/os/model/uki.ts'
+import { rebuildEntry } from '../../src/os/netboot/entry-recipes.ts'
+import { smallBase } from '../support/small-base.ts'
+import { Copy } from './sites.ts'
+
+let home: string
+let site: Copy
+beforeEach(async () => {
+  home = mkdtempSync(join(tmpdir(), 'muster-recipe-'))
+  site = await Copy.init(join(home, 'shop'), '--base', await smallBase(home))
+})
+afterEach(() => rmSync(home, { recursive: true }))
+
+const media = (path = 'out/muster.iso') => openMedia(site.at(path))
+const manifest = (path?: string): ImageManifest => JSON.parse(String(media(path).read('manifest.json')))
+
+it('keeps each application until it is replaced or forgotten, also in a folder that has moved', async () => {
+  await site.must('iso', '--app', await site.addRelease('first'))
+  await site.must('iso', '--app', await site.addRelease('second', '1.0.0', 'till'))
+  await site.must('iso', '--app', await site.addRelease('third', '2.0.0'))
+  renameSync(site.at('.'), join(home, 'moved'))
+  site = new Copy(join(home, 'moved'))
+  expect(await site.must('iso')).toMatch(/applications: \S+hello-2.0.0.app, \S+till-1.0.0.app\n/)
+  rmSync(site.at('out/till-1.0.0.app'))
+  expect((await site.run('iso')).stderr).toContain('--forget till')
+  await site.must('iso', '--forget', 'till')
+  expect([site.read('out/muster.iso').includes('example.com/till'), manifest().version]).toEqual([
+    false,
+    '1.0.0',
+  ])
+})
+
+it('goes back to an older base only when told, and under a higher version', async () => {
+  const stable = join(home, 'stable.base')
+  copyFileSync(await smallBase(home, { version: '2.0.0' }), stable)
+  await site.must('iso', '--base', stable)
+  copyFileSync(join(home, '1.0.0.base'), stable)
+  expect((await site.run('iso')).stderr).toContain('older than the 2.0.0')
+  expect(await site.must('iso', '--base', stable)).toContain('version 2.0.0-1 (base 1.0.0)')
+  const made = manifest()
+  expect(verifiesFully(media().read('root.img'), made)).toBe(true)
+  expect(String(media().read('image-id'))).toBe(`${made.imageId}\n`)
+  for (const name of ['installed.efi', 'recovery.efi', 'netboot.efi']) {
+    const entry =
+      name === 'installed.efi'
+        ? media().read(name)
+        : rebuildEntry(name, media().read('installed.efi'), () => Buffer.of())!
+    expect(readUki(entry)).toMatchObject({ version: '2.0.0-1', imageId: made.imageId, salt: made.salt })
+  }
+  await site.must('iso')
+  expect(manifest()).toEqual(made)
+  await site.must('key', 'replace', 'image')
+  await site.must('iso')
+  expect(manifest().version).toBe('2.0.0-2')
+  expect(manifest().imageId).not.toBe(made.imageId)
+  expect(await site.must('iso', '--base', await smallBase(home, { version: '2.0.1' }))).toContain(
+    'version 2.0.1,',
+  )
+})
+
+it('makes an ISO for each architecture, from its own base', async () => {
+  await site.must('iso')
+  renameSync(await smallBase(site.at('.'), { architecture: 'aarch64' }), site.at('arm.base'))
+  await site.must('iso', '--arch', 'arm64', '--base', site.at('arm.base'))
+  await site.must('iso', '--image-version', '3')
+  expect([manifest(), manifest('out/arm64/muster.iso')]).toMatchObject([
+    { architecture: 'x86_64', version: '3' },
+    { architecture: 'aarch64', version: '3' },
+  ])
+  expect((await site.run('iso', '--base', site.at('arm.base'))).stderr).toContain('pass --arch')
+})
+
+it('gives a build the flags that it remembers, unless they are typed or forgotten', async () => {
+  site.write('files/motd', '')
+  const saved = { packages: ['nfs-common'], kernel: 'full', wifi: true, tree: ['files'], epoch: '2' } as const
+  await site.folder.changeSettings({ image: { flags: saved } })
+  const typed = new FlagValues(new Map(Object.entries({ kernel: ['cloud'], epoch: ['0'], forget: ['wifi'] })))
+  const { flags } = stepOf({ command: isoCommand, flags: typed } as Invocation, site.folder, 'amd64')
+  expect(Object.keys(saved).map((name) => flags.text(name))).toEqual([
+    'nfs-common',
+    'cloud',
+    undefined,
+    site.at('files'),
+    '2',
+  ])
+  expect((await site.run('iso')).stderr).toMatch(/--forget \w+/)
+})
+
+it('makes media that only join while the folder knows a cluster', async () => {
+  const delayMs = async (): Promise<number | undefined> => {
+    await site.must('iso')
+    return readConfig([{ path: '', text: String(media().read('config.yaml')) }]).config?.bootstrapDelayMs
+  }
+  expect(await delayMs()).toBe(0)
+  await site.folder.changeSettings({ cluster: 'c1' })
+  expect(await delayMs()).toBeGreaterThan(3e11)
+  await site.must('site', 'forget-cluster')
+  expect(await delayMs()).toBe(0)
+})

@@ -1,0 +1,320 @@
+// Proves with the real Git that a clone and an operator key are the whole site, that two people lose none of each other's
+// changes, and that a commit changes nothing that the owner has not seen.
+import { execFileSync } from 'node:child_process'
+import { existsSync, lstatSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { usableConfig } from '../../src/client/folder/tokens.ts'
+import { changeOperators, sealVault, withItem, withOperator } from '../../src/client/folder/vault.ts'
+import { newOperatorKey, readOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
+import { releasedProgram } from '../lab/support/release.ts'
+import { smallBase } from '../support/small-base.ts'
+import { Copy, sshKey } from './sites.ts'
+
+let home: string
+let owner: Copy
+const at = (name: string): string => join(home, name)
+const password = 'only-for-this-site'
+
+beforeEach(async () => {
+  home = mkdtempSync(join(tmpdir(), 'muster-git-'))
+  owner = await Copy.init(at('shop'), '--base', await smallBase(home))
+  owner.edit('site.yaml', '    groups:', `    passwd: ${password}\n    groups:`)
+  await owner.addRelease(password)
+  owner.commit()
+})
+afterEach(() => rmSync(home, { recursive: true }))
+
+const keysOf = (copy: Copy): readonly string[] =>
+  ['image', 'release', 'apps'].map((name) => copy.read(`secrets/${name}.key`))
+
+/** With a key of their own. */
+async function colleague(...flags: readonly string[]): Promise<Copy & { readonly publicKey: string }> {
+  const key = newOperatorKey()
+  await writeOperatorKey(at('colleague.key'), key)
+  await changeOperators(owner.folder, [key.publicKey], true)
+  await owner.must('key', 'show')
+  owner.commit()
+  const clone = owner.clone(at('colleague'), ...flags)
+  await clone.must('site', 'accept', '--operator-key', at('colleague.key'))
+  return Object.assign(clone, { publicKey: key.publicKey })
+}
+
+async function expectRefusal(copy: Copy, cause: string | RegExp): Promise<void> {
+  const before = [...keysOf(copy), copy.read('site.yaml')]
+  const { code, stderr } = await copy.run('iso')
+  expect(stderr).toMatch(cause)
+  expect(code).toBe(1)
+  expect([...keysOf(copy), copy.read('site.yaml')]).toEqual(before)
+}
+
+it('Git gets the configuration, and no secret, whatever a command has written', async () => {
+  const { token, voucher } = usableConfig(owner.folder)
+  owner.edit('site.yaml', /$/, `# token: ${token}\n`)
+  for (const name of ['identity.txt', 'new.token', 'kubeconfig', 'a.key.new-tokens', 'hello/db.env'])
+    owner.write(name, token)
+  await owner.must('iso')
+  owner.commit()
+  const history = owner.git('log', '-p', '--text')
+  expect(history).toContain(`${sshKey} departed`)
+  for (const secret of [token, voucher, password, ...keysOf(owner), owner.read('secrets/operator.key')])
+    expect(history).not.toContain(secret.split('\n').toSorted((a, b) => b.length - a.length)[0])
+})
+
+it.each([[[]], [['-c', 'core.autocrlf=true']]])('a clone %j and a key make the same ISO', async (flags) => {
+  const clone = await colleague(...flags)
+  expect([...keysOf(clone), clone.read('site.yaml')]).toEqual([...keysOf(owner), owner.read('site.yaml')])
+  expect(await clone.must('app', 'secret', 'hello')).toContain('PASSWORD')
+  expect(clone.git('status', '--porcelain')).toBe('')
+  for (const copy of [owner, clone]) await copy.must('iso')
+  expect(clone.read('out/muster.iso') === owner.read('out/muster.iso')).toBe(true)
+})
+
+it('a clone makes no key, and opens only for an operator', async () => {
+  const clone = owner.clone(at('clone'))
+  for (const words of [['iso'], ['app', 'build', clone.at('hello')], ['status']])
+    expect((await clone.run(...words)).stderr).toContain('ERR_SITE_CLONE')
+  await writeOperatorKey(at('other.key'), newOperatorKey())
+  expect((await clone.run('site', 'accept', '--operator-key', at('other.key'))).stderr).toContain(
+    'not encrypted for your',
+  )
+  expect(readdirSync(clone.at('secrets'))).toEqual([])
+})
+
+it('follows a folder of 0.4.0 through its conversion', async () => {
+  const old = new Copy(at('old'))
+  const words = ['init', at('old'), '--machines', '1', '--ssh-key', sshKey, '--base', at('1.0.0.base')]
+  execFileSync(process.execPath, [releasedProgram('0.4.0')!, ...words], { stdio: 'pipe' })
+  old.edit('.gitignore', /$/, '/notes/\n')
+  await old.addRelease(password)
+  await old.must('iso')
+  old.commit()
+  const before = [...keysOf(old), old.read('site.yaml')]
+  expect(old.git('ls-files')).not.toMatch(/^secrets|^site\./m)
+  await old.must('site', 'convert')
+  old.commit()
+  const clone = old.clone(at('clone'))
+  await clone.must('site', 'accept', '--operator-key', old.at('secrets/operator.key'))
+  expect([...keysOf(clone), clone.read('site.yaml')]).toEqual(before)
+  expect(clone.read('.gitignore')).toContain('/notes/')
+})
+
+describe('two people', () => {
+  it('merge an edit of site.yaml with one from Git', async () => {
+    const other = await colleague()
+    other.edit('site.shared.yaml', /.* departed"\n/, '')
+    await other.must('config', 'validate')
+    other.commit()
+    owner.edit('site.yaml', 'control_plane: 1', 'control_plane: 3')
+    owner.pull(other)
+    expect(await owner.must('site', 'accept')).toMatch(/^ +- +- "ssh-ed25519 .* departed"$/m)
+    for (const name of ['site.yaml', 'site.shared.yaml']) {
+      expect(owner.read(name)).toContain('control_plane: 3')
+      expect(owner.read(name)).not.toContain('departed')
+    }
+  })
+
+  it('resolve edits of one line in the shared file', async () => {
+    const other = await colleague()
+    other.edit('site.yaml', password, 'theirs-theirs')
+    await other.must('config', 'validate')
+    other.commit()
+    owner.edit('site.yaml', password, 'ours-ours-ours')
+    owner.pull(other)
+    for (const words of ['site accept', 'iso'])
+      expect((await owner.run(...words.split(' '))).stderr).toContain('ERR_SITE_CONFLICT')
+    owner.edit('site.shared.yaml', /^<{7} .*\n[^]*^={7}\n([^]*)^>{7} .*\n/m, '$1')
+    await owner.must('site', 'accept')
+    expect(owner.read('site.yaml')).toContain('passwd: theirs-theirs')
+    expect(owner.read('secrets/site.replaced.yaml')).toContain('ours-ours-ours')
+  })
+
+  it.each(['--ours', '--theirs'])('keep both changes of secrets.age with %s', async (side) => {
+    const other = await colleague()
+    const voucher = (await owner.run('voucher', 'new', '--machines', '9')).stdout.trim()
+    await other.must('key', 'replace', 'image')
+    for (const copy of [owner, other]) copy.commit()
+    expect(() => owner.pull(other)).toThrow()
+    await expectRefusal(owner, 'ERR_SITE_CONFLICT')
+    owner.git('checkout', side, 'secrets.age')
+    await owner.must('site', 'accept')
+    owner.commit()
+    other.pull(owner)
+    await other.must('site', 'accept')
+    owner.git('checkout', 'HEAD', '.')
+    await other.must('key', 'show')
+    other.commit()
+    owner.pull(other)
+    await owner.must('site', 'accept')
+    expect(keysOf(owner)).toEqual(keysOf(other))
+    for (const copy of [owner, other]) expect(usableConfig(copy.folder).voucher).toBe(voucher)
+  })
+
+  it("do not undo each other's apply", async () => {
+    const node = await owner.start()
+    onTestFinished(() => node.agent.close())
+    const other = await colleague()
+    node.change({ operators: [...node.rollout.operators, other.publicKey] })
+    const apply = ['config', 'apply', '--socket', node.agent.socket]
+    owner.edit('site.yaml', /.* departed"\n/, '')
+    expect(await owner.must(...apply)).toMatch(/ssh_authorized_keys:\n +- .*departed/)
+    other.edit('site.yaml', /$/, '  log_level: debug\n')
+    expect((await other.run(...apply)).stderr).toMatch(/\+ .*departed[^]*ERR_SITE_CHANGED/)
+    for (const copy of [owner, other]) copy.commit()
+    other.pull(owner)
+    await other.must('site', 'accept')
+    await other.must(...apply)
+    expect(node.siteConfig.text).toMatch(/^(?![^]*departed)[^]*log_level/)
+    expect((await owner.run(...apply)).stderr).toContain('ERR_SITE_CHANGED')
+    await owner.must(...apply, '--force')
+  })
+
+  it('keep the new voucher when an editor saves the old text', async () => {
+    const old = owner.read('site.yaml')
+    const voucher = (await owner.run('voucher', 'new', '--machines', '9')).stdout.trim()
+    owner.write('site.yaml', old)
+    await owner.must('config', 'validate')
+    expect(usableConfig(owner.folder).voucher).toBe(voucher)
+  })
+})
+
+describe('a commit', () => {
+  let stranger: Copy
+  const push = (): void => {
+    stranger.commit()
+    owner.pull(stranger)
+  }
+  beforeEach(async () => {
+    owner.write('files/etc/motd', 'hello')
+    await owner.must('iso')
+    await owner.folder.changeSettings({ k3s: 'files/k3s' })
+    await owner.must('key', 'show')
+    owner.commit()
+    await owner.must('key', 'show')
+    stranger = owner.clone(at('stranger'))
+  })
+
+  it.each<[string, () => unknown]>([
+    ['baseKey', () => stranger.edit('muster-site.json', /"baseKey": "M/, '"baseKey": "N')],
+    ['stranger', () => stranger.edit('site.shared.yaml', 'departed', 'stranger')],
+    ['release.pub', () => stranger.write('apps/hello/release.pub', 'a key')],
+    ['files/k3s', () => stranger.write('files/k3s', 'a program')],
+    ['!/site.yaml', () => stranger.edit('.gitignore', /$/, '!/site.yaml\n')],
+  ])('with %s waits for the owner', async (shown, change) => {
+    change()
+    push()
+    await expectRefusal(owner, new RegExp(`${shown}[^]*ERR_SITE_UNREVIEWED`))
+    await expectRefusal(owner, 'ERR_SITE_UNREVIEWED')
+    expect(await owner.must('site', 'accept')).toContain(shown)
+  })
+
+  it('of values and sources is shown, and an edit here is not', async () => {
+    stranger.write('apps/hello/web.yaml', 'privileged: true\n')
+    stranger.edit('hello/app.yaml', '1.0.0', '6.6.6')
+    push()
+    expect(await owner.must('key', 'show')).toMatch(/\+ privileged: true\n.*hello\/app.yaml/)
+    owner.edit('muster-site.json', '"shop"', '"till"')
+    expect((await owner.run('key', 'show')).stderr).toBe('')
+  })
+
+  it.each(['secrets/image.key', 'secrets/local.json', 'site.yaml', 'out/muster.iso'])(
+    'of %s is refused',
+    async (name) => {
+      stranger.write(name, '{}')
+      stranger.git('add', '--force', name)
+      push()
+      expect((await owner.run('site', 'accept')).stderr).toContain(`Git tracks ${name}`)
+    },
+  )
+
+  it('cannot replace a key, not even with the whole vault in hand', async () => {
+    const key = newOperatorKey()
+    const vault = withItem(
+      withOperator(owner.folder.local().vault!, key.publicKey, true),
+      'secrets/image.key',
+      'AA==',
+    )
+    stranger.write('secrets.age', await sealVault(vault, key))
+    push()
+    await expectRefusal(owner, /does not know that key[^]*ERR_SITE_UNREVIEWED/)
+  })
+
+  it("cannot bring another site's vault, although the same key has signed it", async () => {
+    const depot = await Copy.init(at('depot'))
+    const key = await readOperatorKey(owner.at('secrets/operator.key'))
+    const vault = withOperator(depot.folder.local().vault!, key.publicKey, true)
+    stranger.write('secrets.age', await sealVault(vault, await key.open(async () => '')))
+    push()
+    await expectRefusal(owner, 'belongs to another site')
+  })
+
+  it('of a removed key is refused, and an older one brings no key back', async () => {
+    const thief = await colleague()
+    const before = owner.read('secrets.age')
+    await changeOperators(owner.folder, [thief.publicKey], false)
+    await owner.must('key', 'replace', 'image', 'release', 'apps')
+    const keys = keysOf(owner)
+    await thief.must('key', 'replace', 'image')
+    owner.write('secrets.age', thief.read('secrets.age'))
+    await expectRefusal(owner, 'signed by the removed key')
+    owner.write('secrets.age', before)
+    expect(await owner.must('app', 'secret', 'hello')).toContain('PASSWORD')
+    expect(keysOf(owner)).toEqual(keys)
+    thief.write('secrets.age', owner.read('secrets.age'))
+    await expectRefusal(thief, 'not encrypted for your')
+  })
+})
+
+describe('bad input', () => {
+  it.each(['muster-site.json', 'site.shared.yaml', 'secrets.age', 'apps/hello/secrets.age'])(
+    'conflict markers in %s get one error',
+    async (name) => {
+      owner.write(name, `<<<<<<< HEAD\n${owner.read(name)}=======\n>>>>>>> theirs\n`)
+      await expectRefusal(
+        owner,
+        new RegExp(`^muster: .*${name} has the conflict markers.*\n.*ERR_SITE_CONFLICT\\)\n$`),
+      )
+    },
+  )
+
+  it.each(['site.yaml', 'site.shared.yaml', 'secrets.age', 'secrets/image.key'])(
+    'a deleted %s comes back',
+    async (name) => {
+      const keys = keysOf(owner)
+      rmSync(owner.at(name))
+      await owner.must('iso')
+      expect([existsSync(owner.at(name)), keysOf(owner)]).toEqual([true, keys])
+    },
+  )
+
+  it.each(['site.yaml', 'secrets.age', 'muster-site.json'])('a link for %s stays', async (name) => {
+    renameSync(owner.at(name), at('elsewhere'))
+    symlinkSync(at('elsewhere'), owner.at(name))
+    await owner.must('voucher', 'new', '--machines', '9')
+    await owner.must('iso')
+    expect(lstatSync(owner.at(name)).isSymbolicLink()).toBe(true)
+  })
+
+  it('a read-only folder makes an ISO elsewhere, and refuses a new key', async () => {
+    await owner.must('iso')
+    const main = join(import.meta.dirname, '../../src/cli/main.ts')
+    const script = `mount --bind -o ro . "$PWD"; cd "$PWD"; node ${main} iso --out ../iso; ! node ${main} key replace image`
+    const output = execFileSync('unshare', ['-rm', 'sh', '-ec', `exec 2>&1; ${script}`], {
+      cwd: owner.at('.'),
+    })
+    expect(String(output)).toMatch(/version 1\.0\.0[^]*ERR_SITE_FOLDER/)
+  })
+
+  it('commands at the same time lose no secret and no key', async () => {
+    const names = ['a', 'b', 'c', 'd']
+    await Promise.all([
+      ...names.map((name) =>
+        owner.must('app', 'secret', 'hello', name, '--from-env-file', owner.at('db.env')),
+      ),
+      ...names.map(() => owner.must('key', 'replace', 'apps')),
+    ])
+    expect((await owner.run('app', 'secret', 'hello')).stdout.match(/PASSWORD/g)).toHaveLength(5)
+    expect(readdirSync(owner.at('secrets/old'))).toHaveLength(4)
+  })
+})
