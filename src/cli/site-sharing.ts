@@ -7,6 +7,7 @@ import { ignoredText, readmeOf, startSharing } from '../client/folder/share.ts'
 import { layout, type SiteFolder } from '../client/folder/site-folder.ts'
 import { syncFolder } from '../client/folder/sync.ts'
 import { ownConfig } from '../client/folder/tokens.ts'
+import { operatorsOf, shortKeys } from '../client/folder/vault.ts'
 import { readOperatorKey } from '../client/operator.ts'
 import { MusterError, usage } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
@@ -28,7 +29,11 @@ export async function accept(invocation: Invocation, site: SiteFolder): Promise<
   requireOwnToken(site)
   await syncFolder(site, syncUserOf(invocation, site, consent))
   if (isNewKey) await site.useOperatorKey(path)
-  printTo(invocation)(`The folder of ${site.settings().name} is up to date, and signs with ${path}.`)
+  const { vault } = site.local()
+  const readers = vault ? ` ${layout.vault} is for the keys ${shortKeys(operatorsOf(vault))}.` : ''
+  printTo(invocation)(
+    `The folder of ${site.settings().name} is up to date, and signs with ${path}.${readers}`,
+  )
 }
 
 /** The lines of 0.4.0 that the new text lacks. */
@@ -54,8 +59,7 @@ export async function convert(invocation: Invocation, site: SiteFolder): Promise
     source?.startsWith(site.directory) === true ? site.stored(source) : source
   const recipe = image ?? recipeOfIsos(site)
   await site.changeSettings({ base: inFolder(base), k3s: inFolder(k3s), ...(recipe && { image: recipe }) })
-  await startSharing(site, print)
-  if (site.stored(path) !== site.stored(site.path('operatorKey'))) await site.useOperatorKey(path)
+  await startSharing(site, path, print)
   print(`Converted. Run \`muster operator add KEY\` once for each other operator key, so that it opens ${layout.vault}.
 Pass the next \`muster iso\` the flags of the last one: the folder remembers them from then on.`)
 }

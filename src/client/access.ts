@@ -318,7 +318,7 @@ function findBanned(wanted: string, { banned }: AccessResource): readonly NodeId
 }
 
 /** Finds an operator key by the prefix that `muster access` shows, since a lost key has no file. */
-function findOperatorKey(wanted: string, operators: readonly string[]): string | undefined {
+export function findOperatorKey(wanted: string, operators: readonly string[]): string | undefined {
   const prefix = wanted.replace(/…$/, '')
   const known = operators.filter((key) => prefix.length >= 8 && key.startsWith(prefix))
   return known.length === 1 ? known[0] : undefined

@@ -139,16 +139,21 @@ describe('two people', () => {
     await expectRefusal(owner, 'ERR_SITE_CONFLICT')
     owner.git('checkout', side, 'secrets.age')
     await owner.must('site', 'accept')
+    expect(keysOf(owner)).toEqual(keysOf(other))
     owner.commit()
     other.pull(owner)
     await other.must('site', 'accept')
-    owner.git('checkout', 'HEAD', '.')
-    await other.must('key', 'show')
-    other.commit()
-    owner.pull(other)
-    await owner.must('site', 'accept')
-    expect(keysOf(owner)).toEqual(keysOf(other))
     for (const copy of [owner, other]) expect(usableConfig(copy.folder).voucher).toBe(voucher)
+  })
+
+  it('keep the Secrets that both have added', async () => {
+    const other = await colleague()
+    for (const [name, copy] of Object.entries({ ours: owner, theirs: other })) {
+      await copy.must('app', 'secret', 'hello', name, '--from-env-file', owner.at('db.env'))
+      copy.commit()
+    }
+    expect(() => owner.pull(other)).toThrow()
+    expect((await owner.run('app', 'secret', 'hello')).stdout).toMatch(/db[^]*ours[^]*theirs/)
   })
 
   it("do not undo each other's apply", async () => {
@@ -200,6 +205,10 @@ describe('a commit', () => {
     ['stranger', () => stranger.edit('site.shared.yaml', 'departed', 'stranger')],
     ['release.pub', () => stranger.write('apps/hello/release.pub', 'a key')],
     ['files/k3s', () => stranger.write('files/k3s', 'a program')],
+    [
+      'a link to secrets/operator.key',
+      () => symlinkSync('../../secrets/operator.key', stranger.at('apps/hello/web.yaml')),
+    ],
     ['!/site.yaml', () => stranger.edit('.gitignore', /$/, '!/site.yaml\n')],
   ])('with %s waits for the owner', async (shown, change) => {
     change()
@@ -304,6 +313,35 @@ describe('bad input', () => {
       cwd: owner.at('.'),
     })
     expect(String(output)).toMatch(/version 1\.0\.0[^]*ERR_SITE_FOLDER/)
+  })
+
+  it('an emptied key comes back, and an overwritten one is kept', async () => {
+    const [image, release] = keysOf(owner)
+    owner.write('secrets/image.key', '')
+    await owner.must('key', 'show')
+    expect(owner.read('secrets/image.key')).toBe(image)
+    owner.write('secrets/image.key', release!)
+    await owner.must('key', 'show')
+    expect(readdirSync(owner.at('secrets/old')).map((name) => owner.read(`secrets/old/${name}`))).toEqual([
+      image,
+    ])
+  })
+
+  it("another site's configuration is refused, and leaves nothing behind", async () => {
+    const [own, depot] = [owner.read('site.yaml'), await Copy.init(at('depot'))]
+    owner.write('site.yaml', depot.read('site.yaml'))
+    await expectRefusal(owner, 'ERR_SITE_CLUSTER')
+    owner.write('site.yaml', own)
+    await owner.must('iso')
+    expect(owner.read('site.yaml')).toBe(own)
+  })
+
+  it('a secret that is commented out stays out of Git', async () => {
+    owner.edit('site.yaml', /$/, 'write_files:\n  - path: /a\n    content: |\n      a line of a key\n')
+    await owner.must('key', 'show')
+    owner.edit('site.yaml', /write_files:[^]*/, '# write_files:\n#    content: |\n#      a line of a key\n')
+    await owner.must('key', 'show')
+    expect(owner.read('site.shared.yaml')).toMatch(/^(?![^]*of a key)[^]*# write_files/)
   })
 
   it('commands at the same time lose no secret and no key', async () => {

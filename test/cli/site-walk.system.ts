@@ -2,7 +2,6 @@
 // that a stale copy undoes nothing. The commands run as nobody, without a network.
 import { execFile } from 'node:child_process'
 import { chownSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
@@ -17,7 +16,8 @@ const needsRoot = canNetns ? '' : 'needs root'
 it.skipIf(!canNetns)(
   `no command leaks or undoes anything${skipNote(needsRoot)}`,
   async () => {
-    const home = mkdtempSync(join(tmpdir(), 'muster-walk-'))
+    // In memory, because each command syncs several files.
+    const home = mkdtempSync('/dev/shm/muster-walk-')
     onTestFinished(() => rmSync(home, { recursive: true }))
     chownSync(home, nobody, nobody)
     const become = ['setpriv', `--reuid=${nobody}`, `--regid=${nobody}`, '--clear-groups']

@@ -64,7 +64,8 @@ export class Copy {
   }
 
   commit(): void {
-    for (const words of ['init', 'add -A', 'commit --allow-empty -m change']) this.git(...words.split(' '))
+    for (const words of ['init --template=', 'add -A', 'commit --allow-empty -m change'])
+      this.git(...words.split(' '))
   }
 
   pull({ folder }: Copy): void {
@@ -72,7 +73,7 @@ export class Copy {
   }
 
   clone(directory: string, ...flags: readonly string[]): Copy {
-    this.git('clone', ...flags, '.', directory)
+    this.git('clone', '--template=', ...flags, '.', directory)
     return new Copy(directory)
   }
 

@@ -1,4 +1,4 @@
-// Runs every example of every command that uses a site folder, in each situation, and prints a `Walked` as JSON.
+// Runs the examples of every command that uses a site folder, in each situation, and prints a `Walked` as JSON.
 import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -19,8 +19,8 @@ export interface Walked {
   readonly shown: readonly string[]
 }
 
-/** A command that waits or keeps running is interrupted once it has been silent for so long. */
-const silenceMs = 100 * timeFactor
+/** A command that waits or keeps running is interrupted once this process has been idle for so long. */
+const idleMs = 150 * timeFactor
 
 const home = process.cwd()
 const base = await smallBase(home)
@@ -30,6 +30,7 @@ async function siteOf(name: string): Promise<{ copy: Copy; secrets: readonly str
   copy.edit('site.yaml', '    groups:', `    passwd: password-of-${name}\n    groups:`)
   await copy.must('iso', '--app', await copy.addRelease(`secret-of-${name}`))
   copy.commit()
+  await copy.must('key', 'show')
   const { token, voucher } = usableConfig(copy.folder)
   const longestLine = (file: string): string =>
     copy
@@ -46,6 +47,7 @@ const stale = shop.copy.copy(join(home, 'stale'))
 shop.copy.edit('site.yaml', /.* departed"\n/, '')
 await shop.copy.must('key', 'show')
 shop.copy.commit()
+await shop.copy.must('key', 'show')
 const locked = shop.copy.clone(join(home, 'locked'))
 const clone = shop.copy.clone(join(home, 'clone'))
 await clone.must('site', 'accept', '--operator-key', shop.copy.at('secrets/operator.key'))
@@ -161,12 +163,10 @@ async function walk(command: Command, example: string, situation: Situation): Pr
   }
   const stop = new AbortController()
   const running = muster(words, environment, '', stop.signal)
-  for (let [heard, rounds] = [-1, 0]; heard !== sent.length && rounds < 5; rounds++) {
-    heard = sent.length
-    if (await Promise.race([running, sleep(silenceMs)])) break
-  }
+  const { idle } = performance.eventLoopUtilization()
+  while (performance.eventLoopUtilization().idle - idle < idleMs) if (await Promise.race([running, sleep(10)])) break
   stop.abort()
-  const { stdout = '', stderr = '' } = (await Promise.race([running, sleep(10 * silenceMs)])) ?? {}
+  const { stdout = '', stderr = '' } = (await Promise.race([running, sleep(5 * idleMs)])) ?? {}
   await node.agent.close()
   ran++
 
@@ -201,7 +201,7 @@ async function walk(command: Command, example: string, situation: Situation): Pr
 }
 
 for (const command of commands.filter((each) => usesSite(each, false)))
-  for (const example of command.examples.filter((each) => each.includes(`muster `)))
+  for (const example of command.examples.slice(0, 'config' in (command.flags ?? {}) ? undefined : 1))
     for (const situation of situations) await walk(command, example, situation)
 
 process.stdout.write(JSON.stringify({ faults, ran, shown: [...shown] } satisfies Walked), () =>

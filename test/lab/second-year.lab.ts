@@ -6,13 +6,14 @@ import { afterAll, expect } from 'vitest'
 import { openSecrets } from '../../src/apps/secrets.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { usableConfig } from '../../src/client/folder/tokens.ts'
+import { address4Of } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
 import { bundle, clustersOf } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { provideHelm } from '../support/tools.ts'
 import { useRestic } from './application/database.ts'
-import { folderOf, inNotes, printsSoon, write, writeHello, curlHello } from './application/hello.ts'
+import { folderOf, inNotes, printsSoon, write, writeHello } from './application/hello.ts'
 import { settled } from './support/disasters.ts'
 import { Laptop } from './support/laptop.ts'
 import { LiveHost } from './support/live-host.ts'
@@ -69,7 +70,7 @@ async function writeSources(lab: Lab, laptop: string, version: string, password:
 }
 
 async function expectApplication(lab: Lab, version: string, password: string): Promise<void> {
-  await printsSoon(lab, curlHello(lab), new RegExp(`^${version}$`))
+  await printsSoon(lab, `curl -sS --noproxy '*' http://${address4Of(1)}:8090`, new RegExp(`^${version}$`))
   await printsSoon(
     lab,
     `${inNotes} '/busybox wc -l </data/rows; echo $PASSWORD'`,

@@ -209,10 +209,18 @@ async function changeOperatorKeys(
   const client = await clientOf(invocation)
   const { site, words } = invocation
   const before = site && (await client.access(optionsOf(invocation))).operators
+  const { changeOperators, operatorsOf } = await import('../../client/folder/vault.ts')
+  const { findOperatorKey, publicKeyOf } = await import('../../client/access.ts')
+  const vault = method === 'removeOperatorKey' ? site?.local().vault : undefined
+  const reader = vault && findOperatorKey(words[0] ?? '', operatorsOf(vault))
+  if (site && reader !== undefined && before?.includes(reader) === false) {
+    await changeOperators(site, [reader], false)
+    return void invocation.terminal.stderr.write(
+      "The cluster does not have that key, and now the folder's secrets do not either.\n",
+    )
+  }
   const result = await client[method](words[0] ?? '', optionsOf(invocation))
   if (site && before) {
-    const { changeOperators } = await import('../../client/folder/vault.ts')
-    const { publicKeyOf } = await import('../../client/access.ts')
     // Only a key that was typed gets the folder's secrets, and none that a node reports.
     if (method === 'addOperatorKey') await changeOperators(site, [await publicKeyOf(words[0] ?? '')], true)
     else

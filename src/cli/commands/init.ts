@@ -80,7 +80,9 @@ async function init(invocation: Invocation): Promise<void> {
   await site.changeSettings({ base: stored(given), k3s: stored(k3s) })
   if (site.existing('operatorKey') !== undefined) {
     const { saveSite, printTo } = await import('../site-run.ts')
-    await (await import('../../client/folder/share.ts')).startSharing(site, printTo(invocation))
+    await (
+      await import('../../client/folder/share.ts')
+    ).startSharing(site, site.path('operatorKey'), printTo(invocation))
     await saveSite(invocation, site)
   }
   terminal.stderr

@@ -1,9 +1,11 @@
 import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import type { SiteValues } from '../../apps/request.ts'
 import type { AppSecrets } from '../../apps/secrets.ts'
 import { MusterError } from '../../errors/index.ts'
 import { namesIn } from '../../system/files.ts'
 import type { AppSettings } from '../types.ts'
+import { textInGit } from './git.ts'
 import { oldKeysOf, replaceKeyFile } from './keys.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 
@@ -51,8 +53,7 @@ export function changeAppSecrets(
     await provideAppsKey(site, print)
     const [sealed, key] = [site.text(secretsOf(name)) ?? '', identityIn(site, layout.appsKey)]
     const current = await openSecrets(sealed, [key]).catch(() => undefined)
-    const oldKeys = oldKeysOf(site, 'appsKey').map((path) => identityIn(site, path))
-    const after = change(current ?? (await openSecrets(sealed, oldKeys)))
+    const after = change(current ?? (await opened(site, name, sealed)))
     if (after !== current) await site.writeFile(secretsOf(name), await sealSecrets(after, key), 0o644)
     if (current === undefined) print(`${secretsOf(name)} had a replaced key, and has the present one now.`)
     return after
@@ -74,16 +75,59 @@ export async function provideAppsKey(site: SiteFolder, print: Print): Promise<vo
 /** Also encrypts all secrets again. */
 export function replaceAppsKey(site: SiteFolder): Promise<void> {
   return site.locked(async () => {
-    const { newSecretsKey } = await import('../../apps/secrets.ts')
-    await replaceKeyFile(site, site.path('appsKey'), Buffer.from(`${await newSecretsKey()}\n`))
-    for (const name of await namesIn(site.path('apps')))
-      await changeAppSecrets(
-        site,
-        name,
-        (secrets) => secrets,
-        () => undefined,
-      )
+    const { newSecretsKey, sealSecrets } = await import('../../apps/secrets.ts')
+    const names = (await namesIn(site.path('apps'))).filter(
+      (name) => site.text(secretsOf(name)) !== undefined,
+    )
+    const all = await Promise.all(names.map((name) => opened(site, name, site.text(secretsOf(name))!)))
+    const key = await newSecretsKey()
+    await replaceKeyFile(site, site.path('appsKey'), Buffer.from(`${key}\n`))
+    for (const [at, name] of names.entries())
+      await site.writeFile(secretsOf(name), await sealSecrets(all[at]!, key), 0o644)
   })
+}
+
+/** With the present key or a replaced one. Throws ERR_SITE_FOLDER. */
+async function opened(site: SiteFolder, name: string, sealed: string): Promise<AppSecrets> {
+  const { openSecrets } = await import('../../apps/secrets.ts')
+  const keys = [layout.appsKey, ...oldKeysOf(site, 'appsKey')].map((path) => identityIn(site, path))
+  return openSecrets(sealed, keys).catch(() => {
+    const detail = `it is damaged, or ${layout.appsKey} is not its key`
+    throw new MusterError('ERR_SITE_FOLDER', { path: join(site.directory, secretsOf(name)), detail })
+  })
+}
+
+/** Resolves Git's conflicts in the applications' secrets, unless both sides have changed the same Secret. */
+export async function mergeAppSecrets(site: SiteFolder, print: Print): Promise<void> {
+  for (const name of await namesIn(site.path('apps')).catch(() => [])) {
+    if (!/^<{7} /m.test(site.text(secretsOf(name)) ?? '')) continue
+    const stages = [':1', ':2', ':3'].map((stage) => textInGit(site.directory, secretsOf(name), stage))
+    if (stages[1] === undefined || stages[2] === undefined) continue
+    const sides = await Promise.all(stages.map((each) => opened(site, name, each ?? ''))).catch(
+      () => undefined,
+    )
+    if (sides === undefined) continue
+    const [base, ours, theirs] = sides as [AppSecrets, AppSecrets, AppSecrets]
+    const changed = (side: AppSecrets): readonly string[] =>
+      Object.keys({ ...base, ...side }).filter((secret) => !isDeepStrictEqual(base[secret], side[secret]))
+    const clashes = changed(theirs).filter(
+      (each) => changed(ours).includes(each) && !isDeepStrictEqual(ours[each], theirs[each]),
+    )
+    if (clashes.length > 0) {
+      print(
+        `Both sides have changed the Secret ${clashes.join(', ')} of ${name}. Take one side, and repeat the other's changes.`,
+      )
+      continue
+    }
+    const kept = Object.entries(ours).filter(([secret]) => !changed(theirs).includes(secret))
+    const all = Object.fromEntries([
+      ...kept,
+      ...Object.entries(theirs).filter(([secret]) => changed(theirs).includes(secret)),
+    ])
+    const { sealSecrets } = await import('../../apps/secrets.ts')
+    await site.writeFile(secretsOf(name), await sealSecrets(all, identityIn(site, layout.appsKey)), 0o644)
+    print(`Merged both sides of ${secretsOf(name)}.`)
+  }
 }
 
 function identityIn(site: SiteFolder, path: string): string {

@@ -4,6 +4,7 @@ import { MusterError } from '../../errors/index.ts'
 import { networkOf } from '../../os/site-config/later-token.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 import { ownConfig, usableConfig } from './tokens.ts'
+import { withItem } from './vault.ts'
 
 // One token can bootstrap several clusters. A folder stays with the first that it reaches, until its owner says otherwise.
 
@@ -45,15 +46,21 @@ export async function rememberCluster(
   print(`The site ${name} is the cluster ${cluster.slice(0, 8)}, and this folder stays with it.${media}`)
 }
 
+/** Also lets the configuration keep a token of another network. */
 export async function forgetCluster(site: SiteFolder): Promise<void> {
   await site.changeSettings({ network: undefined, cluster: undefined })
   await rm(site.path('nodes'), { force: true })
-  await site.changeLocal({ seen: undefined })
+  const { vault } = site.local()
+  const token = ownConfig(site)?.token
+  const isOther = vault && token && networkOf(token) !== networkOf(vault.items['token']?.value ?? '')
+  await site.changeLocal({ seen: undefined, ...(isOther && { vault: withItem(vault, 'token', token) }) })
 }
 
 /** Throws ERR_SITE_CLUSTER if another site's token was put into the configuration. */
 export function requireOwnToken(site: SiteFolder): void {
-  const { name, network } = site.settings()
+  const { name, network: ofCluster } = site.settings()
+  const shared = site.local().vault?.items['token']?.value
+  const network = shared === undefined ? ofCluster : networkOf(shared)
   const token = ownConfig(site)?.token
   if (network === undefined || token === undefined || networkOf(token) === network) return
   throw new MusterError('ERR_SITE_CLUSTER', {

@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, realpathSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { MusterError } from '../../errors/index.ts'
 import { scratchDirectory } from '../../system/disposable.ts'
-import { isCode } from '../../system/files.ts'
+import { isCode, readIfPossible } from '../../system/files.ts'
 
 /** The files that Git tracks below a directory, by their relative paths. */
 export interface GitIndex {
@@ -12,13 +12,16 @@ export interface GitIndex {
   readonly entries: Readonly<Record<string, string>>
   /** Those with changes that are not staged. */
   readonly modified: ReadonlySet<string>
+  /** Git is not installed, so any change may be from a commit. */
+  readonly isUnknown?: true
 }
 
-/** Undefined outside a repository, and without Git. Throws ERR_SITE_FOLDER. */
+/** Undefined outside a repository. Throws ERR_SITE_FOLDER. */
 export function readIndex(directory: string): GitIndex | undefined {
   if (repositoryOf(realpathSync(directory)) === undefined) return undefined
   const { status, stdout, stderr, error } = git(directory, ['ls-files', '-tszcm'])
-  if (isCode(error, 'ENOENT') || stderr.includes('not a git repository')) return undefined
+  if (isCode(error, 'ENOENT')) return { entries: {}, modified: new Set(), isUnknown: true }
+  if (stderr.includes('not a git repository')) return undefined
   if (status !== 0)
     throw new MusterError('ERR_SITE_FOLDER', { path: directory, detail: `git ls-files: ${stderr.trim()}` })
   const [entries, modified] = [new Map<string, string>(), new Set<string>()]
@@ -33,7 +36,25 @@ function repositoryOf(directory: string): string | undefined {
   return directory === dirname(directory) ? undefined : repositoryOf(dirname(directory))
 }
 
-/** The text of a file in the index, or in a commit. */
+/** Has Git ignore these paths whatever a commit or another branch does to .gitignore. Only a line with `!` there overrules it. */
+export function exclude(directory: string, paths: readonly string[]): void {
+  const [file = '', prefix = ''] = git(directory, [
+    'rev-parse',
+    '--git-path',
+    'info/exclude',
+    '--show-prefix',
+  ]).stdout.split('\n')
+  if (file === '') return
+  const path = resolve(directory, file)
+  const known = readIfPossible(path)?.split('\n') ?? []
+  const lines = paths
+    .map((each) => `/${prefix}${each}`.replaceAll(/[*?[\\]/g, '\\$&'))
+    .filter((line) => !known.includes(line))
+  mkdirSync(dirname(path), { recursive: true })
+  if (lines.length > 0) appendFileSync(path, `\n${lines.join('\n')}\n`)
+}
+
+/** The text of a file in the index, in a commit, or in a stage of a conflict such as `:2`. */
 export function textInGit(directory: string, path: string, commit = ''): string | undefined {
   const { status, stdout } = git(directory, ['cat-file', 'blob', `${commit}:./${path}`])
   return status === 0 ? stdout.replaceAll('\r\n', '\n') : undefined
@@ -47,7 +68,7 @@ export function commitsAfter(
   earlier: string | undefined,
   paths: readonly string[],
 ): readonly string[] {
-  const range = ['HEAD', ...(earlier === undefined ? [] : [`^${earlier}`])]
+  const range = ['HEAD', 'MERGE_HEAD', ...(earlier === undefined ? [] : [`^${earlier}`])]
   const words = ['rev-list', '--ignore-missing', '--full-history', '--topo-order', `-${commitsMax}`, ...range]
   return git(directory, [...words, '--', ...paths]).stdout.match(/\w+/g) ?? []
 }

@@ -1,4 +1,4 @@
-import { lstatSync, readdirSync } from 'node:fs'
+import { lstatSync, readdirSync, realpathSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { diff } from 'node:util'
 import { orElse } from '../../core/model/or-else.ts'
@@ -7,12 +7,14 @@ import { printable } from '../review.ts'
 import { type GitIndex, readIndex, textInGit } from './git.ts'
 import type { LocalState } from './settings.ts'
 import { layout, refuseConflict, type SiteFolder } from './site-folder.ts'
+import { digestOf } from './vault.ts'
 
 // Whoever can commit must not decide what the owner's keys sign. So every change that Git has brought is shown, and one
 // that could give somebody root on the nodes waits until the owner accepts it. Edits in this copy are the owner's own.
 
 /** What Git has changed since the last command. */
 export interface Incoming {
+  readonly isInGit: boolean
   /** Empty if there is nothing. */
   readonly text: string
   readonly needsConsent: boolean
@@ -21,7 +23,8 @@ export interface Incoming {
 }
 
 /** Files whose lines are shown. The first kind needs consent. */
-const deciding = /^(muster-site\.json|site\.shared\.yaml|\.gitignore|apps\/[^/]+\/release\.pub)$/i
+const deciding =
+  /^(muster-site\.json|site\.shared\.yaml|\.gitignore|rollout\.json|apps\/[^/]+\/release\.pub)$/i
 const valuesFile = /^apps\/[^/]+\/[^/]+\.ya?ml$/i
 
 /** Git silently replaces an ignored file with a committed one, also if only the case of its name differs. */
@@ -33,29 +36,44 @@ const contextLines = 2
 export function readIncoming(site: SiteFolder): Incoming {
   const local = site.local()
   const index = readIndex(site.directory)
-  const tracked = index?.entries ?? {}
+  const tracked = (index?.isUnknown ? local.tracked : index?.entries) ?? {}
+  const links = Object.keys(tracked).filter((path) => /^1[26]0000/.test(tracked[path]!))
+  const isLinked = (path: string): boolean => links.some((link) => `${path}/`.startsWith(`${link}/`))
   refuseTracked(site, Object.keys(tracked))
-  const texts = textsOf(site)
+  const texts = textsOf(site, isLinked)
   const accepted = { tracked, accepted: texts, ...(index && { acceptedAt: Date.now() }) }
   // A folder of 0.4.0 is taken as it is. A clone is shown whole.
   const isNew = local.accepted === undefined
-  if (isNew && (index === undefined || !site.isShared)) return { text: '', needsConsent: false, accepted }
+  if (isNew && (index === undefined || !site.isShared))
+    return { isInGit: index !== undefined, text: '', needsConsent: false, accepted }
   const paths = Object.keys({ ...local.tracked, ...tracked, ...local.accepted, ...texts }).toSorted()
   const inputs = inputsOf(site)
   const shown: string[] = []
   const named: string[] = []
   let needsConsent = false
-  for (const path of paths.filter((each) => index !== undefined && !isOwnEdit(site, each, index, local))) {
+  for (const path of paths.filter(
+    (each) =>
+      index !== undefined && (index.isUnknown || isLinked(each) || !isOwnEdit(site, each, index, local)),
+  )) {
     const [before, after] = [local.accepted?.[path], texts[path]]
     if (before !== after) shown.push(`${printable(path)}:\n${diffText(before, after)}`)
     else if (after !== undefined || !isTouched(site, path, tracked, local)) continue
     else named.push(printable(path))
     const lower = `${path.toLowerCase()}/`
     const isInput = inputs.some((input) => lower.startsWith(input) || input.startsWith(lower))
-    needsConsent ||= deciding.test(path) || privateFile.test(path) || isInput
+    needsConsent ||=
+      deciding.test(path) ||
+      privateFile.test(path) ||
+      isInput ||
+      (links.includes(path) && tracked[path] !== local.tracked?.[path])
   }
   const others = named.length > 0 ? `Changed in Git: ${named.join(', ')}\n` : ''
-  return { text: shown.map((each) => `Changed in Git: ${each}`).join('') + others, needsConsent, accepted }
+  return {
+    isInGit: index !== undefined,
+    text: shown.map((each) => `Changed in Git: ${each}`).join('') + others,
+    needsConsent,
+    accepted,
+  }
 }
 
 function isOwnEdit(
@@ -90,16 +108,26 @@ function refuseTracked(site: SiteFolder, paths: readonly string[]): void {
   })
 }
 
-function textsOf(site: SiteFolder): Readonly<Record<string, string>> {
+/** A committed link may lead to a key, so its target is only named. */
+function textsOf(site: SiteFolder, isLinked: (path: string) => boolean): Readonly<Record<string, string>> {
   const namesIn = (path: string): readonly string[] =>
     orElse(() => readdirSync(join(site.directory, path)), []).map((name) => `${path}/${name}`)
   const ofApps = namesIn(layout.apps).flatMap(namesIn)
-  const texts = [layout.settings, layout.sharedConfig, layout.ignored, ...ofApps].flatMap((path) => {
-    const isShown = deciding.test(path) || valuesFile.test(path)
-    const text = isShown || path.endsWith('.age') ? site.text(path) : undefined
-    refuseConflict(join(site.directory, path), text)
-    return text === undefined || !isShown ? [] : [[path, text] as const]
-  })
+  const texts = [layout.settings, layout.sharedConfig, layout.ignored, layout.rollout, ...ofApps].flatMap(
+    (path) => {
+      const isShown = deciding.test(path) || valuesFile.test(path)
+      const text = isShown || path.endsWith('.age') ? site.text(path) : undefined
+      refuseConflict(join(site.directory, path), text)
+      if (text === undefined || !isShown) return []
+      const target = (): string => site.stored(realpathSync(join(site.directory, path)))
+      return [
+        [
+          path,
+          isLinked(path) ? `a link to ${target()}, whose digest is ${digestOf(text).slice(0, 12)}` : text,
+        ] as const,
+      ]
+    },
+  )
   return Object.fromEntries(texts)
 }
 

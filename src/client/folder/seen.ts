@@ -9,7 +9,7 @@ import { imageFiles } from '../../os/model/layout.ts'
 import { configRelease } from '../../os/site-config/config-release.ts'
 import { sha256 } from '../../system/sha256.ts'
 import { readSiteValues } from './apps.ts'
-import { commitsAfter, textInGit } from './git.ts'
+import { textInGit } from './git.ts'
 import { revealed } from './shared-config.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 import { ownConfig } from './tokens.ts'
@@ -65,10 +65,9 @@ export async function noteTexts(site: SiteFolder): Promise<void> {
 }
 
 /** Notes what the commits that are new to this copy had. A merge has their changes, but need not have their texts. */
-export async function noteCommits(site: SiteFolder): Promise<void> {
+export async function noteCommits(site: SiteFolder, commits: readonly string[]): Promise<void> {
   const { directory } = site
-  const { commit: earlier, vault, tracked = {} } = site.local()
-  const commits = commitsAfter(directory, earlier, [layout.sharedConfig, layout.apps])
+  const { vault, tracked = {} } = site.local()
   if (vault === undefined || commits[0] === undefined) return
   for (const commit of commits) {
     const text = orElse(() => revealed(textInGit(directory, layout.sharedConfig, commit)!, vault), undefined)

@@ -55,9 +55,11 @@ export interface LocalState {
   readonly vault?: Vault
   /** Digests of the vault's file, and of the items in it, when it was last read or written. */
   readonly sealed?: { readonly file: string; readonly items: string } | undefined
+  /** Digests of earlier such files, which need not be opened again. */
+  readonly opened?: readonly string[]
   /** The shared configuration when it last matched `site.yaml`. */
   readonly sharedConfig?: string
-  /** The last commit that `seen` includes. */
+  /** The last commit that the vault and `seen` include. */
   readonly commit?: string
   /** Digests of the configurations, and of each application's values and secrets, that this copy has had. */
   readonly seen?: Readonly<Record<string, readonly string[]>> | undefined

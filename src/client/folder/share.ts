@@ -49,14 +49,13 @@ An ISO contains the token: anyone who has it can add machines.
 `
 }
 
-/** Gives a folder its vault, for its own operator key. The next synchronisation writes the files for Git. */
-export function startSharing(site: SiteFolder, print: (line: string) => void): Promise<void> {
+/** Gives a folder its vault, for the operator key at this path. The next synchronisation writes the files for Git. */
+export function startSharing(site: SiteFolder, path: string, print: (line: string) => void): Promise<void> {
   return site.locked(async () => {
-    const path = site.path('operatorKey')
     const { publicKey } = await readOperatorKey(path)
     await provideAppsKey(site, print)
     await site.changeLocal({ vault: withOperator(newVault(), publicKey, true) })
-    if (site.settings().operatorKey === undefined) return
+    if (site.stored(path) === layout.operatorKey && site.settings().operatorKey === undefined) return
     await site.useOperatorKey(path)
     await site.changeSettings({ operatorKey: undefined })
   })

@@ -22,23 +22,31 @@ interface Hidden {
 /** The token and the voucher keep their names, so that no commit brings an older one back. Other names follow the value. */
 export function hidden({ text, token, voucher }: FolderConfig, before: Vault, serial?: number): Hidden {
   let vault = before
-  const shown = hideValues(text, (written, value) => {
-    const name = value === token ? 'token' : value === voucher && voucher !== '' ? 'voucher' : undefined
-    const digest = nameOf(vault, written)
-    vault = name ? withLater(vault, name, value, serial) : withItem(vault, `value/${digest}`, written, 0)
-    return name ?? digest
-  })
+  // A comment that was hidden as a whole is no secret by itself.
+  const known = Object.entries(before.items).flatMap(([name, { value }]) =>
+    name.startsWith('value/') && !value.startsWith(' ') ? value : [],
+  )
+  const shown = hideValues(
+    text,
+    (written, value) => {
+      const name = value === token ? 'token' : value === voucher && voucher !== '' ? 'voucher' : undefined
+      const digest = nameOf(vault.items['salt']?.value ?? vault.id, written)
+      vault = name ? withLater(vault, name, value, serial) : withItem(vault, `value/${digest}`, written, 0)
+      return name ?? digest
+    },
+    known,
+  )
   return { text: shown, vault }
 }
 
-function nameOf({ id }: Vault, value: string): string {
-  return createHmac('sha256', id).update(value).digest('hex').slice(0, 12)
+function nameOf(salt: string, value: string): string {
+  return createHmac('sha256', salt).update(value).digest('hex').slice(0, 12)
 }
 
 /** An editor may save a text from before a rotation. So the vault marks what was replaced, and never takes it again. */
 function withLater(vault: Vault, name: 'token' | 'voucher', value: string, serial?: number): Vault {
   const markOf = (text: string): string =>
-    `value/old${nameOf(vault, name === 'token' ? secretDigest(tokenOf(text)) : text)}`
+    `value/old${nameOf(vault.id, name === 'token' ? secretDigest(tokenOf(text)) : text)}`
   const before = vault.items[name]?.value ?? value
   if (markOf(value) === markOf(before)) return withItem(vault, name, value, serial)
   return markOf(value) in vault.items
@@ -49,13 +57,14 @@ function withLater(vault: Vault, name: 'token' | 'voucher', value: string, seria
 /** Throws ERR_SITE_GIT. */
 export function revealed(text: string, { items }: Vault): string {
   return revealValues(text, (name) => {
-    const value = (items[name] ?? items[`value/${name}`])?.value
+    const isNamed = name === 'token' || name === 'voucher'
+    const value = items[isNamed ? name : `value/${name}`]?.value
     if (value === undefined)
       throw new MusterError('ERR_SITE_GIT', {
         detail: `${layout.sharedConfig} names the secret ${name}, which ${layout.vault} lacks`,
         remedy: `Ask the author of that line to run any muster command in their folder, and to commit ${layout.vault}.`,
       })
-    return name in items && /[^\w+/=-]/.test(value) ? JSON.stringify(value) : value
+    return isNamed && /[^\w+/=-]/.test(value) ? JSON.stringify(value) : value
   })
 }
 
@@ -79,8 +88,7 @@ export async function updateOwnConfig(
     if (parseFolderConfig('', text)) await site.write('configCopy', text)
     // A shell has just emptied it for the output of this command.
     if (ownText === '') return
-    if (ownText !== undefined && ours !== base && ownText !== text)
-      await site.write('configReplaced', ownText)
+    if (ownText !== undefined && ownText !== text) await site.write('configReplaced', ownText)
     if (isEdited && /^<{7} /m.test(next)) {
       await site.write('sharedConfig', next)
       await site.changeLocal({ sharedConfig: ours })

@@ -73,7 +73,10 @@ export class SiteFolder {
 
   /** Whether Git gets its configuration and secrets. A folder of 0.4.0 needs `muster site convert` for that. */
   get isShared(): boolean {
-    return this.existing('vault') !== undefined || this.local().vault !== undefined
+    return (
+      (this.existing('vault') ?? this.existing('sharedConfig')) !== undefined ||
+      this.local().vault !== undefined
+    )
   }
 
   path(file: keyof typeof layout): string {

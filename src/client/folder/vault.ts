@@ -6,7 +6,7 @@ import { sha256 } from '../../system/sha256.ts'
 import type { Vault, VaultItems } from './settings.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 
-// The items of a vault are `token`, `voucher`, `value/NAME` for the configuration's other secrets, `secrets/PATH` for a key
+// The items of a vault are `token`, `voucher`, `value/NAME` for the configuration's other secrets, `salt`, `secrets/PATH` for a key
 // file in base64, and `operator/KEY`. Two vaults merge item by item, so an older commit undoes nothing, and either side
 // of a conflict in Git will do.
 
@@ -39,7 +39,9 @@ function isRemoval(name: string, value: string | undefined): boolean {
 }
 
 export function withOperator(vault: Vault, key: string, isMember: boolean): Vault {
-  return withItem(vault, `operator/${key}`, isMember ? 'member' : removed)
+  const changed = withItem(vault, `operator/${key}`, isMember ? 'member' : removed)
+  // With the salt, a removed operator could test guesses against the names of later values.
+  return isMember || changed === vault ? changed : withItem(changed, 'salt', newVault().id)
 }
 
 export function operatorsOf({ items }: Vault): readonly string[] {
@@ -81,11 +83,15 @@ export async function openVault(
   const isValid = ([name, item]: readonly [string, VaultItems[string] | null]): boolean =>
     Number.isSafeInteger(item?.serial) &&
     typeof item?.value === 'string' &&
-    /^(token|voucher|value\/\w+|operator\/[\da-f]{64}|secrets(\/[\w-][\w.-]*)+)$/.test(name)
+    /^(token|voucher|salt|value\/\w+|operator\/[\da-f]{64}|secrets(\/[\w-][\w.-]*)+)$/.test(name)
   if (typeof id !== 'string' || !items || !Object.entries(items).every(isValid))
     throw new MusterError('ERR_SITE_GIT', {
       detail: `${layout.vault} has a content that this muster does not know`,
       remedy: 'Upgrade muster on this computer.',
     })
   return { vault: { id, items }, signer: opened.signer }
+}
+
+export function shortKeys(keys: readonly string[]): string {
+  return keys.map((key) => key.slice(0, 12)).join(', ')
 }
