@@ -164,7 +164,8 @@ async function walk(command: Command, example: string, situation: Situation): Pr
   const stop = new AbortController()
   const running = muster(words, environment, '', stop.signal)
   const { idle } = performance.eventLoopUtilization()
-  while (performance.eventLoopUtilization().idle - idle < idleMs) if (await Promise.race([running, sleep(10)])) break
+  while (performance.eventLoopUtilization().idle - idle < idleMs)
+    if (await Promise.race([running, sleep(10)])) break
   stop.abort()
   const { stdout = '', stderr = '' } = (await Promise.race([running, sleep(5 * idleMs)])) ?? {}
   await node.agent.close()

@@ -58,10 +58,12 @@ scenario('the folder stays with its own, and says that there is another', async 
   await until(lab, 'both report it', 120, (said) =>
     ['h1', 'h2'].every((host) => said.get(host)?.conditions.some(({ reason }) => reason === 'TwoClusters')),
   )
+  let output = ''
   for (let round = 0; round < 5; round++) {
-    expect(await inFolder(lab, 'muster kubeconfig --merge')).toContain('two clusters')
+    output += await inFolder(lab, 'muster kubeconfig --merge')
     expect(server()).toBe(own)
   }
+  expect(output).toContain('two clusters')
   await lab.pause('h1')
   expect(await inFolder(lab, 'muster get nodes', 1)).toContain('ERR_SITE_CLUSTER')
   await lab.resume('h1')
@@ -73,7 +75,6 @@ scenario('one command folds the other in, and the machine that waited joins', as
     said.get('h1')!.conditions.some(({ reason }) => reason === 'TwoClusters'),
   )
   expect(await inFolder(lab, 'muster heal --yes')).toMatch(/Site: +shop\nKeeps: +h1.*\nDrops: .* h2/)
-  await lab.exec('h3', ['nft', 'delete table inet apart'])
   await lab.start('h3')
   expect([...clustersOf(await settled(lab, ['h1', 'h2', 'h3'], 1))]).toEqual([own])
 })

@@ -34,7 +34,7 @@ const scenario = oneLab({
 })
 const hosts = ['h1', 'h2', 'h3']
 const at = (name: string): string => join(files.home, name)
-const commit = 'git add -A; git commit -qm change; git push -q origin HEAD'
+const commit = 'git add -A; git commit -qm change; git push -qu origin HEAD'
 
 /** Runs a script on a laptop, which is plugged in beside h1. */
 async function on(lab: Lab, laptop: string, script: string, expectedCode = 0): Promise<string> {

@@ -98,7 +98,7 @@ export class RemoteSite {
     const cluster = isWanted && (await this.#clusterOf(entry))
     const ids = items.flatMap(({ nodeId, role }) => (role === '' ? [] : nodeId))
     if (cluster && !isWanted(cluster.id, ids)) {
-      for (const id of [entry.node, ...ids]) this.#foreign.set(id, cluster.id)
+      this.#foreign.set(entry.node, cluster.id)
       this.#entry = undefined
       this.#nodes = this.#nodes.filter(({ nodeId }) => !this.#foreign.has(nodeId))
       return this.refresh()

@@ -124,7 +124,7 @@ export class SiteSocket implements RemoteSocket {
     const { folder, print } = this.#init
     const { cluster } = this.#current.site
     const isKnown = hasCluster(folder)
-    if (cluster?.isForked && !this.#hasWarned) {
+    if ((cluster?.isForked || (cluster && this.#current.site.otherCluster)) && !this.#hasWarned) {
       this.#hasWarned = true
       const which = isKnown
         ? `This folder stays with its own, and \`muster heal\` folds the other one in.`
