@@ -144,8 +144,7 @@ function changed(
   for (const name of remembered.filter((each) => isTyped(typed, each))) {
     const { type, multiple } = command.flags?.[name] ?? {}
     const values = flags.texts(name).map((value) => stored(site, name, value))
-    const isOwn =
-      ofArchitecture.includes(name) && !isFirst(site, architecture) && flags.isSet('arch') === true
+    const isOwn = ofArchitecture.includes(name) && !isFirst(site, architecture) && flags.isSet('arch')
     Object.assign(isOwn || (name === 'board' && !isFirst(site, architecture)) ? second : first, {
       [name]: type === 'boolean' || (multiple ? values : values[0]),
     })

@@ -22,7 +22,7 @@ export interface OpenBase extends AsyncDisposable {
 
 const isUrl = (source: string): boolean => /^https?:\/\//i.test(source)
 
-export const isRemote = (source: string): boolean => isUrl(source) || isInRegistry(source)
+const isRemote = (source: string): boolean => isUrl(source) || isInRegistry(source)
 
 /** Opens a file, a URL or `oci:…`. Throws ERR_BASE_IMAGE, ERR_REGISTRY_*. */
 export async function openBase(source: string, options: ReadOptions): Promise<OpenBase> {
