@@ -6,7 +6,6 @@ import { afterAll, expect } from 'vitest'
 import { openSecrets } from '../../src/apps/secrets.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { usableConfig } from '../../src/client/folder/tokens.ts'
-import { address4Of } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
 import { bundle, clustersOf } from '../support/site.ts'
@@ -26,7 +25,7 @@ await useRestic()
 
 const scenario = oneLab({
   name: 'second-year',
-  nodes: 3,
+  places: [{ kind: 'nat', hosts: 3, extras: ['laptop'] }],
   pods: true,
   image: imageIn(files.home, '0.0.0'),
   healthSeconds: 120 * timeFactor,
@@ -36,14 +35,14 @@ const hosts = ['h1', 'h2', 'h3']
 const at = (name: string): string => join(files.home, name)
 const commit = 'git add -A; git commit -qm change; git push -qu origin HEAD'
 
-/** Runs a script on a laptop, which is plugged in beside h1. */
+/** Runs a script on a laptop. */
 async function on(lab: Lab, laptop: string, script: string, expectedCode = 0): Promise<string> {
   mkdirSync(at(laptop), { recursive: true })
   writeFileSync(at(`${laptop}/.gitconfig`), `[user]\nname = ${laptop}\nemail = ${laptop}@example.com\n`)
   const variables = [`HOME=${at(laptop)}`, `PATH=${dirname(await provideHelm())}:/usr/bin:/bin`]
   const start = `muster() { '${process.execPath}' '${bundle}' "$@"; }; cd; [ ! -d shop ] || cd shop`
   const command = ['env', '-i', ...variables, 'sh', '-ec', `exec 2>&1; ${start}\n${script}`]
-  const { code, stdout } = await lab.exec('h1', command, '', { timeoutMs: 900_000 * timeFactor })
+  const { code, stdout } = await lab.exec('laptop', command, '', { timeoutMs: 900_000 * timeFactor })
   expect(code, `${script}\n${stdout}`).toBe(expectedCode)
   return stdout
 }
@@ -70,7 +69,11 @@ async function writeSources(lab: Lab, laptop: string, version: string, password:
 }
 
 async function expectApplication(lab: Lab, version: string, password: string): Promise<void> {
-  await printsSoon(lab, `curl -sS --noproxy '*' http://${address4Of(1)}:8090`, new RegExp(`^${version}$`))
+  await printsSoon(
+    lab,
+    `curl -sS --noproxy '*' http://${lab.locate('h1').address}:8090`,
+    new RegExp(`^${version}$`),
+  )
   await printsSoon(
     lab,
     `${inNotes} '/busybox wc -l </data/rows; echo $PASSWORD'`,
