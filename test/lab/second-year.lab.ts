@@ -161,8 +161,9 @@ scenario('the stolen folder opens nothing new', async (lab) => {
   const { token, voucher } = usableConfig(own!)
   const paths = globSync(`${stolen!.directory}/**`).filter((path) => statSync(path).isFile())
   const all = paths.map((path) => readFileSync(path, 'latin1')).join('')
-  for (const secret of [token, voucher, 'the-second-password', ...keys])
-    expect(all.includes(secret)).toBe(false)
+  expect([token, voucher, 'the-second-password', ...keys].filter((secret) => all.includes(secret))).toEqual(
+    [],
+  )
 })
 
 scenario('the site goes back from a bad base', async (lab) => {
