@@ -20,7 +20,7 @@ export interface Walked {
 }
 
 /** A command that waits or keeps running is interrupted once this process has been idle for so long. */
-const idleMs = 150 * timeFactor
+const idleMs = 100 * timeFactor
 
 const home = process.cwd()
 const base = await smallBase(home)
@@ -150,9 +150,9 @@ async function walk(command: Command, example: string, situation: Situation): Pr
   const words = wordsOf(command, example, situation, node)
   // Labs and caches cannot be created, so none is started and nothing is built.
   const nowhere = {
-    MUSTER_LAB_DIRECTORY: '/proc/x',
-    MUSTER_VM_DIRECTORY: '/proc/x',
-    XDG_CACHE_HOME: '/proc/x',
+    MUSTER_LAB_DIRECTORY: '/dev/null/x',
+    MUSTER_VM_DIRECTORY: '/dev/null/x',
+    XDG_CACHE_HOME: '/dev/null/x',
   }
   Object.assign(process.env, nowhere)
   const environment = {
@@ -167,7 +167,7 @@ async function walk(command: Command, example: string, situation: Situation): Pr
   while (performance.eventLoopUtilization().idle - idle < idleMs)
     if (await Promise.race([running, sleep(10)])) break
   stop.abort()
-  const { stdout = '', stderr = '' } = (await Promise.race([running, sleep(5 * idleMs)])) ?? {}
+  const { stdout = '', stderr = '' } = (await Promise.race([running, sleep(3 * idleMs)])) ?? {}
   await node.agent.close()
   ran++
 
