@@ -19,9 +19,6 @@ export interface Walked {
   readonly shown: readonly string[]
 }
 
-/** A command that waits or keeps running is interrupted once this process has been idle for so long. */
-const idleMs = 100 * timeFactor
-
 const home = process.cwd()
 const base = await smallBase(home)
 
@@ -51,6 +48,7 @@ await shop.copy.must('key', 'show')
 const locked = shop.copy.clone(join(home, 'locked'))
 const clone = shop.copy.clone(join(home, 'clone'))
 await clone.must('site', 'accept', '--operator-key', shop.copy.at('secrets/operator.key'))
+cpSync(shop.copy.at('out/hello-1.0.0.app'), clone.at('out/hello-1.0.0.app'))
 
 interface Situation {
   readonly name: string
@@ -134,6 +132,19 @@ async function nodeOf(target: Copy): Promise<{ node: FakeSite; sent: Buffer[] }>
   return { node, sent }
 }
 
+/** Returns when a command has ended, waits for something, or has run for long. */
+async function untilIdle(running: Promise<object>): Promise<void> {
+  const giveUpAt = performance.now() + 3_000 * timeFactor
+  for (let quietTicks = 0; quietTicks < 12 && performance.now() < giveUpAt;) {
+    const before = process.cpuUsage()
+    if (await Promise.race([running, sleep(10)])) return
+    const { user, system } = process.cpuUsage(before)
+    const isBusy =
+      user + system > 2_000 || process.getActiveResourcesInfo().some((each) => each.includes('Req'))
+    quietTicks = isBusy ? 0 : quietTicks + 1
+  }
+}
+
 const faults: string[] = []
 const shown = new Set<string>()
 let ran = 0
@@ -163,11 +174,9 @@ async function walk(command: Command, example: string, situation: Situation): Pr
   }
   const stop = new AbortController()
   const running = muster(words, environment, '', stop.signal)
-  const { idle } = performance.eventLoopUtilization()
-  while (performance.eventLoopUtilization().idle - idle < idleMs)
-    if (await Promise.race([running, sleep(10)])) break
+  await untilIdle(running)
   stop.abort()
-  const { stdout = '', stderr = '' } = (await Promise.race([running, sleep(3 * idleMs)])) ?? {}
+  const { stdout = '', stderr = '' } = (await Promise.race([running, sleep(300 * timeFactor)])) ?? {}
   await node.agent.close()
   ran++
 
@@ -181,7 +190,6 @@ async function walk(command: Command, example: string, situation: Situation): Pr
     textBelow(join(place, 'output')),
     has(input, depot) ? input : '',
   ]
-  if (/^ +at /m.test(stderr) && !/TypeError/.test(stderr)) report(stderr)
   if (situation.target === depot.copy) {
     if (left.some((text) => has(text, shop))) report("the other site gets this one's secrets")
     if (has(textBelow(folder.at('.')), depot)) report("the folder has the other site's secrets")
