@@ -86,7 +86,7 @@ function wordsOf(
   ]
   const [line = ''] = example
     .replace(/^.*?muster /, '')
-    .replace(/--(host|base-key) \S+ ?/g, '')
+    .replace(/--(host|base-key) \S+ ?| --dry-run/g, '')
     .split(/ [>|<]|;/)
   const words = line
     .trim()
