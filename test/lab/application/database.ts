@@ -331,11 +331,11 @@ export async function readWithPlainRestic(lab: Lab): Promise<void> {
   const holder = hostsOn(lab).find((host) => host !== backup.node)
   await succeed(
     lab,
-    ['sh', '-ec', `${prepare}; export RESTIC_CACHE_DIR=cache\n${commands}chmod 755 . files`],
+    ['sh', '-ec', `${prepare}; export RESTIC_CACHE_DIR=cache\n${commands}chmod 755 . out out/files`],
     '',
     holder,
   )
-  await checkFiles(lab, join(work.path, 'files', backup.directory), backup)
+  await checkFiles(lab, join(work.path, 'out/files', backup.directory), backup)
 }
 
 /** Neither touches the running database. */

@@ -22,8 +22,6 @@ export interface OpenBase extends AsyncDisposable {
 
 const isUrl = (source: string): boolean => /^https?:\/\//i.test(source)
 
-const isRemote = (source: string): boolean => isUrl(source) || isInRegistry(source)
-
 /** Opens a file, a URL or `oci:…`. Throws ERR_BASE_IMAGE, ERR_REGISTRY_*. */
 export async function openBase(source: string, options: ReadOptions): Promise<OpenBase> {
   const name = isUrl(source) ? shownUrl(source) : source
