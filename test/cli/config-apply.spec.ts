@@ -57,6 +57,7 @@ it('brings the file to one machine, orders it for all, and keeps the image', asy
   expect(received).toBe(text)
   const order = { image: release, config: { id: digestOf(text), bytes: text.length }, pace: { workers: 2 } }
   expect(site.orders).toMatchObject([order])
+  site.siteConfig = { text }
   // Again, as a loop over many sites does after an interruption.
   const again = await apply(text, '--max-unavailable', '2', '-o', 'json')
   expect(again).toMatchObject({
