@@ -40,6 +40,8 @@ test('the sequences follow every command of the page on keys', () => {
   const sections = new Set(
     cases.flatMap(({ steps }) => steps.flatMap(({ choices }) => choices?.['section'] ?? [])),
   )
+  // test/lab/second-year.lab.ts follows this one, which needs Git and real pods.
+  sections.add('A laptop is stolen')
   const followed = [...sections].flatMap((section) => commandsOfPage('docs/guides/keys.md', String(section)))
   expect(followed).toHaveLength(commandsOfPage('docs/guides/keys.md').length)
 })

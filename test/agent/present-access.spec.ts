@@ -18,13 +18,19 @@ const token: NetworkToken = {
   bootstrapPeers: [],
 }
 
-function shown(secrets: readonly string[], operators?: readonly string[], admittedBy?: string): NetworkToken {
+function shown(
+  secrets: readonly string[],
+  operators?: readonly string[],
+  admittedBy?: string,
+  voters: readonly string[] = [],
+): NetworkToken {
   const body = { operatorKey: first, access: { ...firstAccess(first, 'open'), operators } }
-  const newest = operators === undefined ? undefined : { plan: { body } }
+  const newest = operators === undefined ? undefined : { plan: { body, header: { voters } } }
   const view = {
     secrets,
     chain: { newest },
-    own: { specKeys: admittedBy ? { pass: `1.${admittedBy}.00` } : {} },
+    membership: { members: [] },
+    own: { nodeId: 'self', specKeys: admittedBy ? { pass: `1.${admittedBy}.00` } : {} },
   } as unknown as NodeView
   const parsed = parseToken(presentToken(view, token).token, tokenPrimitives)
   if (!parsed.ok) throw new Error(parsed.detail)
@@ -40,6 +46,11 @@ it('has the new secret, in the same network', () => {
   const present = shown(['02'.repeat(32), '01'.repeat(32)], [first])
   expect(present.secret).toEqual(new Uint8Array(32).fill(2))
   expect(keysOf(present, tokenPrimitives).networkId).toBe(keysOf(token, tokenPrimitives).networkId)
+})
+
+it('names the key that has admitted most voters', () => {
+  expect(shown([], [first, second], second, ['self']).operatorKey).toBe(second)
+  expect(shown([], [first, second], second, ['self', 'b', 'c']).operatorKey).toBe(first)
 })
 
 it('names an operator that is left: machines follow no cluster that does not know the one in their token', () => {

@@ -176,7 +176,7 @@ async function walk(command: Command, example: string, situation: Situation): Pr
   const running = muster(words, environment, '', stop.signal)
   await untilIdle(running)
   stop.abort()
-  const { stdout = '' } = (await Promise.race([running, sleep(300 * timeFactor)])) ?? {}
+  const { stdout = '' } = (await Promise.race([running, sleep(500)])) ?? {}
   await node.agent.close()
   ran++
 

@@ -92,6 +92,8 @@ export const keySections = [
 
 /** Why the other commands are in no sequence. `*` stands for all subcommands. */
 export const leftOut: Readonly<Record<string, string>> = {
+  'change the folder, or need Git or a real image: second-year.lab.ts':
+    'site accept, site convert, site upgrade, site forget-cluster',
   'it only reads': `status, why, events, support, get *, plan explain, role list, netcheck, wait, kubeconfig, access,
     rollout status, spec show, spec diff, backup list, recovery-key, token show, config site, config show, netboot status,
     volume list, slots, machine status, machine disks, console, version, completion, app status, app diff`,
