@@ -32,7 +32,7 @@ export async function imageKeyPath(
   const given = flags.text('key') ?? site?.existing('imageKey')
   if (given === undefined && site !== undefined)
     throw new MusterError('ERR_SITE_IMAGE_KEY', { path: site.path('imageKey') })
-  // Machines would trust whoever has left a key here.
+  // Machines would trust any user who has left a key here.
   const cached = [imageCache, '.cache/image']
     .map((each) => join(each, 'signing.key'))
     .find((each) => isOwnFile(each) && isOwnFile(dirname(each)))

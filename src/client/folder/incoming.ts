@@ -9,7 +9,7 @@ import type { LocalState } from './settings.ts'
 import { layout, refuseConflict, type SiteFolder } from './site-folder.ts'
 import { digestOf } from './vault.ts'
 
-// Whoever can commit must not decide what the owner's keys sign. So every change that Git has brought is shown, and one
+// A commit must not decide what the owner's keys sign. So every change that Git has brought is shown, and one
 // that could give somebody root on the nodes waits until the owner accepts it. Edits in this copy are the owner's own.
 
 /** What Git has changed since the last command. */
