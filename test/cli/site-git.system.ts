@@ -10,7 +10,7 @@ import { changeOperators, sealVault, withItem, withOperator } from '../../src/cl
 import { newOperatorKey, readOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
 import { releasedProgram } from '../lab/support/release.ts'
 import { smallBase } from '../support/small-base.ts'
-import { Copy, sshKey } from './sites.ts'
+import { Copy, sshKey, takeApplications } from './sites.ts'
 
 let home: string
 let owner: Copy
@@ -173,6 +173,29 @@ describe('two people', () => {
     expect(node.siteConfig.text).toMatch(/^(?![^]*departed)[^]*log_level/)
     expect((await owner.run(...apply)).stderr).toContain('ERR_SITE_CHANGED')
     await owner.must(...apply, '--force')
+  })
+
+  it("do not undo each other's Secrets, whatever their line ends", async () => {
+    const node = await owner.start()
+    onTestFinished(() => node.agent.close())
+    const applied = takeApplications(node)
+    const other = await colleague('-c', 'core.autocrlf=true')
+    node.change({ operators: [...node.rollout.operators, other.publicKey] })
+    const apply = ['app', 'apply', owner.at('out/hello-1.0.0.app'), '--socket', node.agent.socket]
+    await owner.must(...apply)
+    await other.must('app', 'secret', 'hello', 'theirs', '--from-env-file', owner.at('db.env'))
+    await other.must(...apply)
+    expect((await owner.run(...apply)).stderr).toMatch(/secrets of hello[^]*ERR_SITE_CHANGED/)
+    expect(applied).toHaveLength(2)
+
+    other.commit()
+    owner.pull(other)
+    await owner.must('site', 'accept')
+    await owner.must('app', 'secret', 'hello', 'ours', '--from-env-file', owner.at('db.env'))
+    await owner.must(...apply)
+    expect((await other.run(...apply)).stderr).toContain('ERR_SITE_CHANGED')
+    await other.must(...apply, '--force')
+    expect(applied.at(-1)).toBe(applied[1])
   })
 
   it('keep the new voucher when an editor saves the old text', async () => {

@@ -2,6 +2,10 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { json } from 'node:stream/consumers'
+import type { AppItem, AppRequestBody } from '../../src/api/app-resources.ts'
+import type { SignedAppRequest } from '../../src/apps/request.ts'
+import { settingsDigest } from '../../src/apps/settings-digest.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { usableConfig } from '../../src/client/folder/tokens.ts'
 import { readOperatorKey } from '../../src/client/operator.ts'
@@ -119,4 +123,27 @@ export class Copy {
     })
     return node
   }
+}
+
+/** Lets a node run each release at once. Returns the digests of the values and secrets that it gets, in their order. */
+export function takeApplications({ agent }: FakeSite): readonly string[] {
+  const [digests, { onRequest }] = [[] as string[], agent]
+  let items: readonly Partial<AppItem>[] = []
+  const take = ({ submission }: AppRequestBody): void => {
+    const { name, serial, action } = (JSON.parse(submission) as SignedAppRequest).request
+    assert.equal(action.kind, 'apply')
+    const settings = settingsDigest(action)
+    digests.push(settings)
+    items = [{ name, namespace: name, serial, step: 'running', settings, lacking: [], notes: [] }]
+  }
+  agent.onRequest = (request, response) => {
+    const answer = (body: object): unknown => response.end(`${JSON.stringify(body)}\n`)
+    const list = (): unknown => answer({ source: 'cluster', items })
+    if (request.url === '/v1/apps/upload') request.resume().on('end', () => answer({ kind: 'Done' }))
+    else if (request.url !== '/v1/apps') return onRequest(request, response)
+    else if (request.method === 'GET') list()
+    else void json(request).then((body) => (take(body as AppRequestBody), list()))
+    return true
+  }
+  return digests
 }

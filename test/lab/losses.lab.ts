@@ -8,7 +8,7 @@ import { clustersOf, realK3s, type Said, until } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { labConfig } from './support/config.ts'
 import { oneEtcd } from './support/etcd.ts'
-import { eventually, hostsOf, isReady, kube, nodesReady } from './support/kubernetes.ts'
+import { apiAnswers, eventually, hostsOf, isReady, kube, nodesReady } from './support/kubernetes.ts'
 import { oneLab } from './support/scenarios.ts'
 import { Witness } from './support/witness.ts'
 
@@ -81,12 +81,7 @@ describe('a control plane that loses servers', () => {
     const [survivor = '', ...lost] = hostsOf(before, 'control-plane')
     await Promise.all(lost.map((host) => lab.cutPower(host)))
     await resetCluster(lab, survivor)
-    await eventually(
-      lab,
-      () => 'the API does not answer on the survivor',
-      180,
-      async () => ((await kube(lab, 'GET', '/api/v1/nodes')).status === 200 ? true : undefined),
-    )
+    await apiAnswers(lab, 180)
     await Promise.all(lost.map((host) => lab.start(host)))
     const back = await whole(lab, 'the lost servers are back', 600)
     await oneEtcd(lab, back, 180)

@@ -11,7 +11,7 @@ import { runInside } from '../../src/lab/namespaces.ts'
 import type { Knock } from '../support/knock.ts'
 import { realK3s, statuses } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { eventually, kube, listOf, nodesReady } from './support/kubernetes.ts'
+import { apiAnswers, eventually, kube, listOf, nodesReady } from './support/kubernetes.ts'
 import { podsReachEachOther, startWeb } from './support/pods.ts'
 import { oneLab } from './support/scenarios.ts'
 
@@ -100,7 +100,8 @@ describe('three servers without a spare', () => {
     const { code, stderr } = await lab.exec('h1', ['muster', 'ban', 'h3', '--key', key])
     expect(code, stderr).toBe(0)
     await becomes(lab, fromH3, [])
-    expect((await kube(lab, 'GET', '/api/v1/nodes')).status).toBe(200)
+    // If it led etcd, the other two hold an election first.
+    await apiAnswers(lab, 60)
   })
 
   scenario('nor does a computer with its addresses and static routes', async (lab) => {

@@ -49,6 +49,16 @@ export async function kube(
   return { status: 0, body: {} }
 }
 
+/** Waits until the API of some server reads from etcd. */
+export async function apiAnswers(lab: Lab, seconds: number): Promise<void> {
+  await eventually(
+    lab,
+    () => 'no API answers',
+    seconds,
+    async () => ((await kube(lab, 'GET', '/api/v1/nodes')).status === 200 ? true : undefined),
+  )
+}
+
 /** The objects at a path; none if no API answers. */
 export async function listOf(lab: Lab, path: string): Promise<readonly KubeObject[]> {
   const { body } = await kube(lab, 'GET', path)
