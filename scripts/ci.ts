@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join, matchesGlob } from 'node:path'
 import { parseArgs } from 'node:util'
 import { ciSearches, ciStages, longParts, type Part, realK3sParts, type Stage } from './ci/parts.ts'
-import { failuresIn, readReport } from './ci/report.ts'
+import { failuresIn, inShort, readReport } from './ci/report.ts'
 import { Results } from './ci/results.ts'
 
 const { values, positionals: wanted } = parseArgs({
@@ -66,8 +66,7 @@ try {
 // Repeated, because the output of a failed part may be thousands of lines above.
 if (failed.length > 0) console.log(`\nFailed:\n${failed.join('\n')}`)
 console.log(`\n${verdicts.join('\n')}\n${(performance.now() / 60_000).toFixed(1)} minutes in all`)
-// For those who see only the end of the output.
-if (failed[0] !== undefined) console.log(`\nThe first failure:\n${failed[0].slice(0, 1_000)}`)
+if (failed.length > 0) console.log(`\nIn short:\n${inShort(failed)}`)
 reportProgress()
 console.log(`\n${passed} passed, ${failed.length} failed`)
 process.exitCode = failed.length === 0 && passed > 0 && !interrupted.signal.aborted ? 0 : 1

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { ciStages, longParts } from '../scripts/ci/parts.ts'
-import { failuresIn } from '../scripts/ci/report.ts'
+import { failuresIn, inShort } from '../scripts/ci/report.ts'
 import { features } from './features.ts'
 import { findProgram } from './support/tools.ts'
 
@@ -59,4 +59,5 @@ it('fails CI if the step of a feature is skipped or absent', () => {
   expect(failuresWith(title, 'passed')).toEqual([])
   expect(failuresWith('another step', 'passed')).toEqual([untested])
   expect(failuresWith(title, 'skipped')).toEqual([expect.stringContaining('did not run'), untested])
+  expect(inShort([...failuresWith(title, 'skipped'), 'the cause'])).toBe('the cause')
 })

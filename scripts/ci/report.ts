@@ -42,6 +42,13 @@ export function failuresIn(report: Report, output: string, files: readonly strin
   )
 }
 
+/** For those who see only the end of the output: the first failures, without those that merely follow from them. */
+export function inShort(failures: readonly string[]): string {
+  const causes = failures.filter((text) => !/did not run$|: no test ".*" has passed in /.test(text))
+  const shown = (causes.length > 0 ? causes : failures).slice(0, 4)
+  return shown.map((text) => text.slice(0, 1_200 / shown.length)).join('\n')
+}
+
 /** What was thrown outside any test. vitest prints it, and leaves it out of the JSON report. */
 function unhandledErrorsIn(output: string): string[] {
   const section = /Vitest caught \d+ unhandled error[\s\S]*?(?= Test Files |$)/.exec(
