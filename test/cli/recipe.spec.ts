@@ -7,7 +7,7 @@ import { stepOf } from '../../src/cli/iso/recipe.ts'
 import { FlagValues, type Invocation } from '../../src/cli/command.ts'
 import { isoCommand } from '../../src/cli/commands/iso.ts'
 import { readConfig } from '../../src/config/index.ts'
-import { verifiesFully } from '../../src/lab/machine/small-image.ts'
+import { smallImage, verifiesFully } from '../../src/lab/machine/small-image.ts'
 import { openMedia } from '../../src/os/image/media.ts'
 import type { ImageManifest } from '../../src/os/model/manifest.ts'
 import { readUki } from '../../src/os/model/uki.ts'
@@ -68,6 +68,20 @@ it('goes back to an older base only when told, and under a higher version', asyn
   expect(await site.must('iso', '--base', await smallBase(home, { version: '2.0.1' }))).toContain(
     'version 2.0.1,',
   )
+})
+
+it('gives a root of one block the hash tree by which a machine finds its slot', async () => {
+  const data = Buffer.alloc(9)
+  const image = smallImage({
+    version: '2',
+    epoch: 0,
+    architecture: 'x86_64',
+    data,
+    kernel: data,
+    loader: data,
+  })
+  await site.must('iso', '--base', await smallBase(home, { image }), '--image-version', '3')
+  expect(verifiesFully(media().read('root.img'), manifest())).toBe(true)
 })
 
 it('makes an ISO for each architecture, from its own base', async () => {

@@ -37,10 +37,10 @@ export function saltAgain(
       ...hashesOf(readAt(fd, offset + at * blockBytes, Math.min(blocksAtOnce, blocks - at) * blockBytes)!),
     )
   const levels: Buffer[] = []
-  while (hashes.length > 1) {
+  do {
     levels.unshift(Buffer.concat(hashes, Math.ceil((hashes.length * 32) / blockBytes) * blockBytes))
     hashes = hashesOf(levels[0]!)
-  }
+  } while (hashes.length > 1)
   const superblock = offset + blocks * blockBytes
   writeAll(fd, salt, superblock + saltOffset)
   writeAll(fd, Buffer.concat(levels), superblock + blockBytes)
