@@ -40,7 +40,7 @@ describe('two places and a relay', () => {
     'muster',
     ...words.map((word) => names[word] ?? word),
   ])
-  const [init = [], relayKey = [], runRelay = [], connect = [], ...looks] = page
+  const [init = [], relayKey = [], runRelay = [], connect = [], wait = [], peers = [], netcheck = []] = page
   let relay: Background
   let connection: Background
   let said: Said
@@ -62,16 +62,31 @@ describe('two places and a relay', () => {
     said = await until(lab, 'all are ready', 300, (all) => all.size === 4 && [...all.values()].every(isReady))
     expect([['h1'], ['h2']]).toContainEqual(hostsOf(said, 'control-plane'))
     await everyPairPings(lab, said)
-    await pathBecomes(lab, said, 'h1', 'h3', /^direct \(udp\)/)
+    // Both use one port. Their router may give it to either, and the other then stays on the relay.
+    const office = await pathBecomes(lab, said, ['h1', 'h2'], 'h3', /^direct \(udp\)/)
     await connection.printed('KUBECONFIG', waitMs)
 
-    const printed: string[] = []
-    for (const look of looks) printed.push(await onLaptop(lab, look))
-    const [, peers, network] = printed
-    expect(peers).toMatch(/^h2 .* LAN .*\nh3 .* direct .*\nh4 .* relayed by 198\.51\.100\.201 /m)
-    expect(network).toMatch(/UDP: +works\nNAT: +easy.*\nPublic address: 203\.0\.113\.2 /)
-    expect(network).toMatch(/^198\.51\.100\.201 +relay +yes +UDP +[\d.]+ms/m)
-    expect((await lab.exec('h4', ['muster', 'netcheck'])).stdout).toMatch(/UDP: +blocked/)
+    await onLaptop(lab, wait)
+    // One late pong makes a node doubt a path, or use TCP to its relay, for a while.
+    const soon = { timeout: waitMs, interval: 2_000 }
+    await expect
+      .poll(
+        () =>
+          onLaptop(
+            lab,
+            peers.map((word) => word.replace(/^h1\b/, office)),
+          ),
+        soon,
+      )
+      .toMatch(/^h[12] .* LAN .*\nh3 .* direct .*\nh4 .* relayed by 198\.51\.100\.201 /m)
+    await expect
+      .poll(() => onLaptop(lab, netcheck), soon)
+      .toMatch(
+        /UDP: +works\nNAT: +easy.*\nPublic address: 203\.0\.113\.2 [^]*^198\.51\.100\.201 +relay +yes +UDP +[\d.]+ms/m,
+      )
+    await expect
+      .poll(async () => (await lab.exec('h4', ['muster', 'netcheck'])).stdout, soon)
+      .toMatch(/UDP: +blocked/)
   })
 
   scenario(

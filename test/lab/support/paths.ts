@@ -48,23 +48,26 @@ export async function pathOf(lab: Lab, from: string, to: string): Promise<string
   return `${path.kind}${path.relay === undefined ? '' : ` by ${path.relay}`} (${path.transport})`
 }
 
-/** Sends packets until the path is this one. */
-export async function pathBecomes(
+/** Sends packets until the path from one of these hosts is this one, and returns that host. */
+export function pathBecomes(
   lab: Lab,
   said: Said,
-  from: string,
+  from: string | readonly string[],
   to: string,
   path: RegExp,
-): Promise<void> {
+): Promise<string> {
   let found = ''
-  await eventually(
+  return eventually(
     lab,
     () => `the path from ${from} to ${to} is ${found}, not ${path}`,
     200,
     async () => {
-      await lab.exec(from, ['ping', '-c', '1', '-W', '1', addressOf(said, to)])
-      found = await pathOf(lab, from, to)
-      return path.test(found) ? true : undefined
+      for (const host of [from].flat()) {
+        await lab.exec(host, ['ping', '-c', '1', '-W', '1', addressOf(said, to)])
+        found = await pathOf(lab, host, to)
+        if (path.test(found)) return host
+      }
+      return undefined
     },
   )
 }
