@@ -50,7 +50,7 @@ it.skipIf(isSkipped)(
       await laptop.run('cp -a shop stolen; cd shop; muster key replace image; muster site upgrade')
       await expectRunning('2.0.0-1')
       const refusal = await laptop.run('cd stolen; ! muster site upgrade --image-version 9.0.0 2>&1')
-      expect(refusal).toMatch(/signature|signed/)
+      expect(refusal).toContain('ERR_SITE_SIGNATURE')
       await laptop.run('cd shop; muster site upgrade')
       await expectRunning('2.0.0-2')
     })
