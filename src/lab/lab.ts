@@ -63,7 +63,7 @@ const pollIntervalMs = 500
 /** Creates a lab and starts its agents. `lab.down()` ends it. */
 export async function createLab(options: LabOptions = {}): Promise<Lab> {
   const state = await startLab(options)
-  return new Lab(state.name)
+  return new Lab(state.name, options.commandTimeoutMs)
 }
 
 /** A lab that is already running. Throws ERR_LAB_ABSENT. */
@@ -76,8 +76,10 @@ export function openLab(name: string = labDefaults.name): Lab {
 /** Many hosts on this machine. Holds no state of its own: the state is in `lab.json` and in the kernel. */
 export class Lab {
   readonly name: string
+  readonly #commandTimeoutMs: number
 
-  constructor(name: string) {
+  constructor(name: string, commandTimeoutMs = 60_000) {
+    this.#commandTimeoutMs = commandTimeoutMs
     this.name = name
   }
 
@@ -151,10 +153,10 @@ export class Lab {
     host: string,
     command: readonly string[],
     input = '',
-    options: Pick<RunOptions, 'timeoutMs'> = {},
+    { timeoutMs = this.#commandTimeoutMs }: Pick<RunOptions, 'timeoutMs'> = {},
   ): Promise<Finished> {
     const { state, entered } = this.#entered(host, command)
-    return run(entered, { ...options, input, environment: this.#environment(state, host) })
+    return run(entered, { timeoutMs, input, environment: this.#environment(state, host) })
   }
 
   /** Starts a command on a host, a machine without an agent or a router, and leaves it running. */

@@ -52,6 +52,8 @@ export interface LabOptions {
   readonly image?: string
   /** How long a host with an image may take to become healthy after a start; default: 120. */
   readonly healthSeconds?: number
+  /** How long `Lab.exec` lets a command run; default: a minute. */
+  readonly commandTimeoutMs?: number
   /** The site whose ISO the hosts are installed from. They boot its root, and a machine `laptop` has a copy of its folder. */
   readonly rehearsal?: Rehearsal
   /** Text of the cloud-config for all hosts; default: one with a new token. */

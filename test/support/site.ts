@@ -24,6 +24,7 @@ export const realK3s: string | undefined = process.env['MUSTER_TEST_K3S']
 /** How the labs of tests run: with the bundle, and with the k3s that was asked for. */
 export const labProgram: LabOptions = {
   program: [process.execPath, bundle],
+  commandTimeoutMs: 60_000 * timeFactor,
   ...(realK3s === undefined ? {} : { k3s: realK3s }),
 }
 
