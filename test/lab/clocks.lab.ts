@@ -5,7 +5,8 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { dirname, join } from 'node:path'
 import { describe, expect } from 'vitest'
 import { faketimeEnvironment, hasFaketime } from '../../simulations/k3s-contract/faketime.ts'
-import type { StatusResource } from '../../src/api/resources.ts'
+import { callAgent } from '../../src/api/call.ts'
+import type { PlanResource, StatusResource } from '../../src/api/resources.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { hostOf } from '../../src/lab/state.ts'
 import type { Said } from '../support/site.ts'
@@ -128,10 +129,13 @@ describe.skipIf(!hasFaketime)('three servers and a worker (skipped without libfa
   scenario('a site that runs two years ahead is set back when one server gets NTP', async (lab) => {
     await cutPower(lab)
     await Promise.all(lab.hosts.map(({ name }) => boot(lab, name, 730 * daySeconds)))
-    await allWell(lab, 730)
+    const said = await allWell(lab, 730)
+    // One clock with NTP counts only if it is a voter's, and a worker may vote in place of a server.
+    const { voters } = await callAgent<PlanResource>(lab.socket('h1'), 'GET', '/v1/plan')
+    const voter = roles.servers.find((host) => voters.includes(said.get(host)!.nodeId))!
     for (const { name } of lab.hosts) write(pathOn(lab, name, podsMark), '')
-    setOffset(lab, roles.servers[0]!, 0)
-    write(pathOn(lab, roles.servers[0]!, ntpMark), '')
+    setOffset(lab, voter, 0)
+    write(pathOn(lab, voter, ntpMark), '')
     const arePodsEnded = (): boolean =>
       lab.hosts.every(({ name }) => readFileSync(pathOn(lab, name, podsMark), 'utf8') === '1')
     // Clocks are compared every 30 s, and a node that is still ready announces its restart for a minute.
