@@ -146,7 +146,8 @@ async function findImages(
   return held
 }
 
-async function holds(
+/** Whether the hash tree in a place is the one that a boot entry names. */
+export async function holds(
   disk: DiskTarget,
   region: DiskRegion,
   { blocks, salt, imageId }: UkiFacts,

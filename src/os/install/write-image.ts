@@ -2,11 +2,12 @@ import { pipe } from 'it-pipe'
 import { unfinishedEnding } from '../model/entry-name.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { ImagePlace } from '../model/slots.ts'
+import { readUki, ukiHeadBytes } from '../model/uki.ts'
 import type { BootEntries, DiskRegion } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { encodeRecords } from '../model/records.ts'
 import type { InstalledComponents, InstalledMachine } from './inspect.ts'
-import { readRecords } from './inspect.ts'
+import { holds, readRecords } from './inspect.ts'
 import type { OpenImage } from './open-image.ts'
 import {
   checkDigest,
@@ -129,12 +130,20 @@ export class ImageWriter {
   }
 
   async #verifyEntry(): Promise<void> {
-    const { entries, image } = this.#components
+    const { disk, entries, image } = this.#components
     const expected = image.manifest.files[this.#target.file]
     if ((await digestOfEntry(entries, this.file)) !== expected.sha256) {
       throw new MusterError('ERR_IMAGE_DAMAGED', {
         file: this.file,
         detail: 'read-back verification failed',
+      })
+    }
+    // Otherwise the machine would never find the image that it has just written, and fetch it for good.
+    const uki = readUki(await entries.read(this.file, ukiHeadBytes))
+    if (uki?.imageId !== image.manifest.imageId || !(await holds(disk, this.#region, uki))) {
+      throw new MusterError('ERR_IMAGE_DAMAGED', {
+        file: imageFiles.root,
+        detail: 'its hash tree does not match the id in its boot entry',
       })
     }
   }

@@ -11,7 +11,7 @@ import type { Step } from '../../../src/os/install/steps.ts'
 import type { UpgradeInit } from '../../../src/os/install/upgrade-image.ts'
 import { upgradeImage } from '../../../src/os/install/upgrade-image.ts'
 import type { FakeImage } from './support/fake-image.ts'
-import { fakeImage } from './support/fake-image.ts'
+import { fakeImage, sha256, withManifest } from './support/fake-image.ts'
 import { insertMedia } from './support/media.ts'
 import type { MachineContent } from './support/world.ts'
 import {
@@ -89,6 +89,20 @@ describe('an image', () => {
     const again = new MemoryMachine(machine.content)
     await upgrade(again, two)
     expect(await bootsOneOf([two], { former: [one] })(again.content)).toBeUndefined()
+  })
+
+  it('whose hash tree is not the one of its id is refused, though it is signed', async () => {
+    const root = Buffer.from(two.root)
+    root[(two.manifest.blocks + 1) * 4_096] ^= 1
+    const files = { ...two.manifest.files, 'root.img': { bytes: root.length, sha256: sha256(root) } }
+    const faulty = withManifest({
+      ...two,
+      files: { ...two.files, 'root.img': root },
+      manifest: { ...two.manifest, files },
+    })
+    const machine = new MemoryMachine(await goodOne())
+    await expect(upgrade(machine, faulty)).rejects.toThrow('hash tree')
+    expect(await bootsOneOf([one], { former: [two] })(machine.content)).toBeUndefined()
   })
 
   it.each([
