@@ -27,6 +27,8 @@ export type { BackupItem } from '../api/resources.ts'
 /** The node sends a line every few seconds, and syncs an upload in less time than this. */
 const silenceMs = 120_000
 
+const saveTriesMax = 3
+
 /** A backup that was decrypted and verified. */
 export interface OpenedBackup {
   readonly id: Hash
@@ -108,18 +110,28 @@ export async function openBackup(
   }
 }
 
-/** Saves a new backup, or the one whose id begins with these digits. */
+/** Saves a new backup, or the one whose id begins with these digits. Begins again if the connection breaks. */
 export async function saveBackup(
   session: Session,
   path: string,
   id: string | undefined,
 ): Promise<BackupItem> {
-  // The file is opened first, so that a wrong path fails before a backup is taken.
-  return writeAtomically(path, async (append) => {
-    const item = await (id === undefined ? takeBackup(session) : findBackup(session, id))
-    for await (const part of checkedParts(session, item.id)) await append(part)
-    return item
-  })
+  let item: BackupItem | undefined
+  for (let tries = 1; ; tries++) {
+    try {
+      // The file is opened first, so that a wrong path fails before a backup is taken.
+      return await writeAtomically(path, async (append) => {
+        item ??= await (id === undefined ? takeBackup(session) : findBackup(session, id))
+        for await (const part of checkedParts(session, item.id)) await append(part)
+        return item
+      })
+    } catch (error) {
+      if (tries === saveTriesMax || !hasCode(error, 'ERR_AGENT_UNREACHABLE')) throw error
+      // Only an agent that responds again is worth another try.
+      await session.call('GET /v1/status').catch(() => Promise.reject(error as Error))
+      session.emit({ type: 'backup-progress', message: 'the connection broke; trying again' })
+    }
+  }
 }
 
 /** Opens a file, and describes it without its secrets. */

@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { createConnection } from 'node:net'
 import { delimiter, dirname, join } from 'node:path'
 import { zstdDecompressSync } from 'node:zlib'
 import { Decrypter } from 'age-encryption'
@@ -37,7 +38,8 @@ beforeAll(async () => {
   for (const each of [site, other]) {
     await each.pass()
     for (const [index, { backups }] of each.nodes.entries()) {
-      const server = new ApiServer(backupRoutes(backups, realTime) as Handlers, socketOf(each, index))
+      const routes = { ...backupRoutes(backups, realTime), 'GET /v1/status': () => ({}) }
+      const server = new ApiServer(routes as unknown as Handlers, socketOf(each, index))
       await server.start()
       servers.push(server)
     }
@@ -62,6 +64,26 @@ describe('a backup', () => {
       manifest: { clusterId: site.clusterId },
     })
     expect((await openBackup(sessionOf(socketOf(site, 0)), { id })).manifest).toEqual(opened.manifest)
+  })
+
+  it.each([
+    [2, true],
+    [3, false],
+  ])('after %i broken downloads is saved: %s', async (breaks, isSaved) => {
+    let left = breaks
+    const connect = async (): Promise<ReturnType<typeof createConnection>> => {
+      const socket = createConnection(socketOf(site, 1))
+      socket.on('data', () => {
+        if (socket.bytesRead > 200_000 && !socket.destroyed && left-- > 0) socket.destroy()
+      })
+      return socket
+    }
+    const path = fileAt(`broken-${breaks}.age`)
+    const outcome = await saveBackup(sessionOf({ path: 'a node', connect }), path, id).then(
+      () => readFileSync(path).equals(readFileSync(file)),
+      ({ code }) => code,
+    )
+    expect([outcome, existsSync(path)]).toEqual([isSaved || 'ERR_AGENT_UNREACHABLE', isSaved])
   })
 
   it('is unpacked in another cluster, by the one node that gets its key', async () => {
