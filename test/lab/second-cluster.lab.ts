@@ -58,12 +58,11 @@ scenario('the folder stays with its own, and says that there is another', async 
   await until(lab, 'both report it', 120, (said) =>
     ['h1', 'h2'].every((host) => said.get(host)?.conditions.some(({ reason }) => reason === 'TwoClusters')),
   )
-  let output = ''
   for (let round = 0; round < 5; round++) {
-    output += await inFolder(lab, 'muster kubeconfig --merge')
+    const output = await inFolder(lab, 'muster kubeconfig --merge')
     expect(server()).toBe(own)
+    expect(output, await inFolder(lab, 'muster events')).toContain('two clusters')
   }
-  expect(output).toContain('two clusters')
   await lab.pause('h1')
   expect(await inFolder(lab, 'muster get nodes', 1)).toContain('ERR_SITE_CLUSTER')
   await lab.resume('h1')
