@@ -51,7 +51,7 @@ export const ciStages: readonly Stage[] = [
     [
       { name: 'check', argv: ['npm', 'run', 'check'] },
       { name: 'test', argv: ['npm', 'test', '--'], files: filesOf('spec') },
-      { name: 'system', argv: [...exhaustive, 'npm', 'run', 'test:system', '--'], files: filesOf('system') },
+      { name: 'system', argv: ['npm', 'run', 'test:system', '--'], files: filesOf('system') },
     ],
   ],
   [
@@ -74,16 +74,14 @@ export const ciSearches: readonly Part[] = [
   seeds('disasters', 60, 3),
   seeds('clocks', 60, 3),
   seeds('nat', 100),
-  // A test may wait for a processor throughout a stage.
-  tests('all-cases', 'test', filesOf('spec').filter(isSampled), [
-    ...exhaustive,
-    'MUSTER_TEST_TIME_FACTOR=20',
-  ]),
+  
 ].map(whenIdle)
 
 /** What CI leaves out. The seeds are enough for every rule of simulations/checkers/required.ts. */
 export const longParts: readonly Part[] = [
   { name: 'long-tools', argv: ['node', 'scripts/install-test-tools.ts', '--long'] },
+  tests('all-cases', 'test', filesOf('spec').filter(isSampled), exhaustive),
+  tests('all-system-cases', 'test:system', filesOf('system').filter(isSampled), exhaustive),
   { name: 'explorer', argv: ['npm', 'run', 'explore'] },
   { name: 'mutants', argv: ['npm', 'run', 'sim', '--', '--mutants'] },
   { name: 'shop-pairs', argv: ['npm', 'run', 'sequences', '--', '--shop', '--pairs'] },
