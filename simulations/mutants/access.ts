@@ -402,6 +402,11 @@ export const accessMutants: readonly Mutant[] = [
         replace:
           'const isByOperator = ({ signer }: SignedStatement): boolean => [...operators, parent.body.operatorKey].includes(signer)',
       },
+      {
+        file: 'src/core/model/trust.ts',
+        find: 'return isOldSecret || operators.some((key) => keys.includes(key))',
+        replace: 'return isOldSecret',
+      },
     ],
     breaks: ['S9', 'S21'],
     exposure: ordered([{ kind: 'replace-key', at: 50_000, node: 1 }], 'old-key', [0]),

@@ -1,4 +1,4 @@
-import { foundOn } from './found-sites.ts'
+import { like } from './found-sites.ts'
 import type { Plan } from '../plan/plan.ts'
 import type { Exposure, Mutant } from './mutant.ts'
 
@@ -184,8 +184,9 @@ export const consensusMutants: readonly Mutant[] = [
     find: 'if (generation !== this.#electorate.generation || parentHash !== this.#electorate.parentHash) return',
     replace: 'if (generation > this.#electorate.generation) return',
     breaks: ['S1'],
-    exposure: foundOn('late-promise-1739945'),
-    seedsMax: 1,
+    exposure: like('late-promise-1739945'),
+    firstSeed: 212,
+    seedsMax: 600,
   },
   {
     name: 'vote-check-skipped',
