@@ -1,6 +1,6 @@
 // Builds what installs muster on a machine without npm: a Debian package, and one executable with Node in it.
-// Also builds the base image for `muster iso --base`; words after another `--` are flags of `muster image build`.
-//   npm run package [-- --only debian|executable|base] [--arch amd64|arm64] [--out DIR] [--level N] [-- FLAGS]
+// Also builds two bases for `muster iso --base`, one with more drivers; words after another `--` are flags of `muster image build`.
+//   npm run package [-- --only debian|executable|base|drivers] [--arch amd64|arm64] [--out DIR] [--level N] [-- FLAGS]
 // `--level`: how hard the Debian package is compressed, 1 to 9.
 // Another architecture needs its binutils, such as Debian's binutils-aarch64-linux-gnu.
 import { spawnSync } from 'node:child_process'
@@ -24,12 +24,14 @@ import { lockedPins, writeKit } from './image-kit.ts'
 const { values: flags, positionals: buildFlags } = parseArgs({
   allowPositionals: true,
   options: {
-    only: { type: 'string', multiple: true, default: ['debian', 'executable', 'base'] },
+    only: { type: 'string', multiple: true, default: ['debian', 'executable', 'base', 'drivers'] },
     arch: { type: 'string', default: process.arch },
     out: { type: 'string', default: join(repository, '.cache/package') },
     level: { type: 'string', default: '6' },
   },
 })
+
+const driversOf = { x86_64: 'gpu-intel,gpu-amd,iscsi,nfs', aarch64: 'gpu-amd,iscsi,nfs' }
 
 const output = resolve(flags.out)
 const architecture = architectureNamed(flags.arch)
@@ -52,19 +54,21 @@ try {
   if (flags.only.includes('executable')) report(await buildExecutable(parts, work, output))
   if (flags.only.includes('debian')) report(await buildDebianPackage(parts, work, output, flags.level))
   if (flags.only.includes('base')) report(buildBase(architectures[architecture].name))
+  if (flags.only.includes('drivers'))
+    report(buildBase(architectures[architecture].name, '-drivers', ['--with', driversOf[architecture]]))
 } finally {
   rmSync(work, { recursive: true, force: true })
 }
 
 /** Writes the publisher's public key beside it. */
-function buildBase(arch: string): string {
-  const words = ['image', 'build', '--as-base', '--arch', arch, '--out', output, ...buildFlags]
+function buildBase(arch: string, suffix = '', more: readonly string[] = []): string {
+  const words = ['image', 'build', '--as-base', '--arch', arch, '--out', output, ...more, ...buildFlags]
   const { status } = spawnSync(process.execPath, [join(repository, 'src/cli/main.ts'), ...words], {
     stdio: ['ignore', 'ignore', 'inherit'],
   })
   if (status !== 0) throw new Error('the base image could not be built')
   const header = headerOfFile(join(output, baseFile))!
-  const path = join(output, `muster-${header.version}-${arch}.base`)
+  const path = join(output, `muster-${header.version}-${arch}${suffix}.base`)
   renameSync(join(output, baseFile), path)
   writeFileSync(
     join(output, 'muster-base.pub'),

@@ -1,3 +1,4 @@
+import type { ConfigSource } from '../config/index.ts'
 import { MusterError } from '../errors/index.ts'
 import { exposureOf } from '../system/files.ts'
 import { readGivenBytes, savedText } from '../system/saved-text.ts'
@@ -12,16 +13,27 @@ export async function checkedConfig(
   terminal: Terminal,
   reader: 'machine' | 'agent' = 'machine',
 ): Promise<string> {
-  const { stdin, stderr } = terminal
+  const saved = savedText(await readGivenBytes(path, terminal.stdin))
+  await requireValid(
+    [{ path, ...saved, exposure: path === '-' ? undefined : exposureOf(path) }],
+    terminal,
+    reader,
+  )
+  return saved.text
+}
+
+/** Prints what is wrong with a configuration. Throws ERR_CONFIG_INVALID. */
+export async function requireValid(
+  sources: readonly ConfigSource[],
+  { stderr }: Terminal,
+  reader: 'machine' | 'agent' = 'machine',
+): Promise<void> {
   const { formatDiagnostic } = await import('../config/index.ts')
   const { validateConfig } = await import('../client/validate-config.ts')
-  const saved = savedText(await readGivenBytes(path, stdin))
-  const exposure = path === '-' ? undefined : exposureOf(path)
-  const { diagnostics } = validateConfig([{ path, ...saved, exposure }], reader)
+  const { diagnostics } = validateConfig(sources, reader)
   const errors = diagnostics.filter(({ severity }) => severity === 'error')
   for (const each of diagnostics) stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
   if (errors.length > 0) throw new MusterError('ERR_CONFIG_INVALID', { count: errors.length })
-  return saved.text
 }
 
 /** The configuration for install media. In the folder of a site that runs, its machines only join. Throws ERR_SITE_PENDING too. */

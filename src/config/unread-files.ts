@@ -107,8 +107,8 @@ function faultOf(file: string): { readonly message: string; readonly suggestion?
   if (name === undefined) return undefined
   if (!/\.(network|netdev|link)$/.test(name))
     return { message: 'systemd-networkd only reads files that end in `.network`, `.netdev` or `.link`' }
-  // The name of the image's catch-all file starts with this character.
-  return name >= '~' && name.endsWith('.network')
+  // The names of the image's catch-all files begin with this.
+  return name >= '~muster-001' && name.endsWith('.network')
     ? {
         message: "the image's default network file sorts before this one and takes precedence",
         suggestion: 'Start the file name with a digit.',

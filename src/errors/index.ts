@@ -539,6 +539,16 @@ const catalogue = {
     hint: 'Add these packages to its Dockerfile. `muster image check` lists them, and docs/reference/root-contract.md has the requirements.',
     exitCode: 1,
   },
+  ERR_IMAGE_DEBIAN_TOOLS: {
+    message: 'The root filesystem lacks {names}, and the build cannot get them from Debian: {detail}',
+    hint: 'Install them in the root, or build it from `muster image dockerfile DISTRIBUTION`, which brings them along.',
+    exitCode: 1,
+  },
+  ERR_IMAGE_TEST: {
+    message: 'The image failed the step "{step}": {detail}.',
+    hint: "The end of the machine's log is above, and all of it is in {log}. Repeat with --keep to look around in the machine.",
+    exitCode: 1,
+  },
   ERR_IMAGE_CHECKOUT: {
     message: 'This muster cannot build images: {path} does not exist.',
     hint: 'Build on your own computer rather than on a node, or reinstall muster. `muster iso --base SOURCE` works everywhere.',
@@ -789,6 +799,16 @@ const catalogue = {
   ERR_CARD: {
     message: 'The card cannot be set up: {detail}.',
     hint: "Write the card image unmodified, and save the site's configuration as site.yaml on the partition MUSTER. Nothing was changed.",
+    exitCode: 1,
+  },
+  ERR_SEED: {
+    message: "The hypervisor's settings for this machine cannot be used: {detail}.",
+    hint: 'Correct them, and restart the machine. docs/guides/virtual-machines.md lists what muster reads. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_CLONED_DISK: {
+    message: 'This disk was cloned after its first boot, and would give two machines one identity.',
+    hint: 'Clone a template that has never booted. If you have only moved the machine, give it back the SMBIOS UUID that its console shows.',
     exitCode: 1,
   },
   ERR_ESP_FULL: {

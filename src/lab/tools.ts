@@ -23,6 +23,8 @@ export const packageOf = {
   busybox: 'busybox-static',
   iptables: 'iptables',
   ping: 'iputils-ping',
+  ssh: 'openssh-client',
+  'ssh-keygen': 'openssh-client',
   'systemd-nspawn': 'systemd-container',
   mcopy: 'mtools',
   'mkfs.vfat': 'dosfstools',

@@ -102,6 +102,33 @@ it.each<[string, () => unknown]>([
   expect(output()).toEqual(before)
 })
 
+it('kernel arguments reach every entry, make another image, and stay for the next ISO', async () => {
+  const line = 'console=ttyS1,115200 name="$& é"'
+  const made = async (...words: string[]): Promise<{ imageId: string; version: string }> => {
+    expect(await iso(...words)).toMatchObject({ code: 0 })
+    return JSON.parse(String(openMedia(at('out/muster.iso')).read('manifest.json')))
+  }
+  expect((await iso('--kernel-arguments', line)).stderr).toContain('take a base of 0.5.0')
+  await smallBase(site, { argumentBytes: 64 })
+  expect((await iso('--kernel-arguments', 'a'.repeat(64))).stderr).toContain('room for 63 bytes')
+  expect((await iso('--kernel-arguments', 'init=/bin/sh')).code).toBe(2)
+  const [plain, changed, again] = [await made(), await made('--kernel-arguments', line), await made()]
+  expect([changed.imageId === plain.imageId, changed.version, again]).toEqual([false, '1.0.0-1', changed])
+  const media = openMedia(at('out/muster.iso'))
+  expect(readFileSync(media.path, 'utf8').split(` ${line} `)).toHaveLength(5)
+  for (const name of ['recovery.efi', 'netboot.efi'])
+    expect(rebuildEntry(name, media.read('installed.efi'), readFileSync)?.equals(media.read(name))).toBe(true)
+  const sameVersion = await made('--kernel-arguments', 'quiet', '--image-version', changed.version)
+  expect(sameVersion.imageId).not.toBe(changed.imageId)
+})
+
+it('takes only a base that has the extensions of the site', async () => {
+  await smallBase(site, { extensions: ['iscsi', 'nfs'] })
+  expect(await iso('--with', 'iscsi')).toMatchObject({ code: 0 })
+  await smallBase(site, { extensions: ['nfs'] })
+  expect(await iso()).toMatchObject({ code: 1, stderr: expect.stringContaining('it lacks iscsi') })
+})
+
 it('ignores no flag of a build', async () => {
   for (const flag of ['--wifi', '--epoch=2', '--k3s=v1.36.3', '--secure-boot=keys'])
     expect(await iso(flag)).toMatchObject({ code: 2, stderr: expect.stringContaining('--base none') })

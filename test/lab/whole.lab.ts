@@ -10,6 +10,7 @@ import { clearLab } from '../../src/lab/down.ts'
 import { systemdOf } from '../../src/lab/os/host.ts'
 import { hostOf, labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
+import { podScript } from '../../src/lab/vm/image-test/image-test.ts'
 import { realK3s } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import {
@@ -118,6 +119,12 @@ scenario('a power cut of the whole site, just after the pod has started', async 
     await owner.run(`muster lab kill --power --name ${owner.name} ${hosts.join(' ')}`)
     await owner.run(`muster lab start --name ${owner.name} ${hosts.join(' ')}`)
   })
+})
+
+// Without KVM, `muster image test` never gets to these steps.
+it('passes the steps of `muster image test` that need k3s', async (context) => {
+  context.skip(unfinished !== '', `"${unfinished}" failed before`)
+  for (const step of ['pod', 'backup', 'data']) await owner.on('h1', `set ${step}\n${podScript}`)
 })
 
 it('sees no socket of this computer, and leaves the real site folder as it was', async () => {

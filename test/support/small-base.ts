@@ -2,7 +2,7 @@ import { generateKeyPairSync, type KeyObject, randomBytes } from 'node:crypto'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { smallImage, smallUki } from '../../src/lab/machine/small-image.ts'
-import { type BaseFacts, blankKey } from '../../src/os/image/base/header.ts'
+import { type BaseFacts, blankArguments, blankKey } from '../../src/os/image/base/header.ts'
 import { writeBase } from '../../src/os/image/base/write-base.ts'
 import { paddedConfig } from '../../src/os/image/media.ts'
 import { mediaConfigBytes } from '../../src/os/model/layout.ts'
@@ -14,7 +14,9 @@ import type { SmallImage } from '../../src/lab/machine/small-image.ts'
 
 export const publisherKey: KeyObject = generateKeyPairSync('ed25519').privateKey
 
-interface Options extends Partial<Pick<BaseFacts, 'version' | 'architecture' | 'k3s'>> {
+interface Options extends Partial<
+  Pick<BaseFacts, 'version' | 'architecture' | 'k3s' | 'extensions' | 'argumentBytes'>
+> {
   readonly key?: KeyObject
   /** Such as one that lab hosts boot. */
   readonly image?: SmallImage
@@ -23,6 +25,7 @@ interface Options extends Partial<Pick<BaseFacts, 'version' | 'architecture' | '
 /** Writes a base image without any tool, and returns its path. No firmware would boot its ISO. */
 export async function smallBase(directory: string, options: Options = {}): Promise<string> {
   const { version = '1.0.0', architecture = 'x86_64', k3s = 'v1.36.3+k3s1', key = publisherKey } = options
+  const { extensions, argumentBytes } = options
   const part = randomBytes(100_000)
   const { manifest, files } =
     options.image ?? smallImage({ version, epoch: 0, architecture, data: part, kernel: part, loader: part })
@@ -34,7 +37,7 @@ export async function smallBase(directory: string, options: Options = {}): Promi
         /IMAGE_VERSION=(.*)\n/,
         '$&VERSION_ID=$1\nPRETTY_NAME="Muster $1"\n',
       ),
-      `${String(section(file, '.cmdline'))} ${blankKey}`,
+      `${String(section(file, '.cmdline'))} ${blankArguments(argumentBytes ?? 0)}${blankKey}`,
       kernel,
       more,
     )
@@ -65,7 +68,14 @@ export async function smallBase(directory: string, options: Options = {}): Promi
   await writeBase(
     `${path}.iso`,
     path,
-    { version: manifest.version, architecture: manifest.architecture, k3s, wifi: false },
+    {
+      version: manifest.version,
+      architecture: manifest.architecture,
+      k3s,
+      wifi: false,
+      ...(extensions && { extensions }),
+      ...(argumentBytes && { argumentBytes }),
+    },
     key,
   )
   rmSync(`${path}.iso`)

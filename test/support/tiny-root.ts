@@ -11,7 +11,7 @@ import {
   requiredPrograms,
 } from '../../src/os/image/root/contract.ts'
 import { Root } from '../../src/os/image/root/root.ts'
-import { applets } from '../../src/os/image/stages/initrd.ts'
+import { applets, tools } from '../../src/os/image/distributions/debian-tools.ts'
 import { type NewEntry, tarBytes, tarEnd } from '../../src/system/tar.ts'
 
 type Entry = Parameters<typeof tarBytes>[0]
@@ -51,12 +51,12 @@ export function elfHeader(machine = 62): Buffer {
 }
 
 /** An EFI program with one empty section. */
-function efiProgram(): Buffer {
+export function efiProgram(machine = 0x8664): Buffer {
   const bytes = Buffer.alloc(1_024)
   bytes.write('MZ')
   bytes.writeUInt32LE(64, 60)
   bytes.write('PE', 64)
-  bytes.writeUInt16LE(0x8664, 68)
+  bytes.writeUInt16LE(machine, 68)
   bytes.writeUInt16LE(1, 70)
   bytes.writeUInt16LE(240, 84)
   // The alignments in memory and in the file, and the size of the headers.
@@ -71,19 +71,35 @@ export const tinyModules = 'usr/lib/modules/6.12.0'
 /** The least that keeps the contract. Nothing in it can run. */
 export const tinyRoot: readonly NewEntry[] = [
   ...['bin', 'sbin', 'lib'].flatMap((name) => [folder(`usr/${name}`), symlink(name, `usr/${name}`)]),
-  file('etc/passwd'),
+  file('etc/passwd', 'root:x:0:0::/root:/bin/bash\nsshd:x:989:989::/:/usr/sbin/nologin\n'),
   file('etc/group'),
   file('usr/lib/os-release', 'ID=debian\nVERSION_ID="13"\n'),
-  ...requiredPrograms.flatMap(([names]) =>
-    names.split(' ').map((name) => file(`usr/bin/${name}`, elfHeader(), 0o755)),
-  ),
+  ...[
+    ...requiredPrograms.map(([names]) => names),
+    ...tools.flatMap(({ programs, feature }) => (feature || programs.startsWith('systemd') ? [] : programs)),
+    'update-ca-certificates',
+  ]
+    .flatMap((names) => names.split(' '))
+    .map((name) => file(`usr/bin/${name}`, elfHeader(), name === 'sudo' ? 0o4755 : 0o755)),
+  file('etc/pam.d/sshd'),
+  file('etc/ssh/sshd_config', 'Include /etc/ssh/sshd_config.d/*.conf\n'),
+  file('etc/sudoers', '@includedir /etc/sudoers.d\n'),
+  file('usr/lib/systemd/system/ssh.service'),
+  symlink('etc/systemd/system/multi-user.target.wants/ssh.service', '/usr/lib/systemd/system/ssh.service'),
   file('usr/bin/busybox', Buffer.concat([elfHeader(), Buffer.from(`${applets.join('\0')}\0`)]), 0o755),
-  ...requiredFiles('x86_64').map(([path]) => file(path)),
+  ...requiredFiles.map(([path]) => file(path)),
   ...Object.values(efiFiles('x86_64')).map((path) => file(path, efiProgram())),
-  ...requiredLibraries.map(([name]) => file(`usr/lib64/${name}`)),
-  file(`${tinyModules}/vmlinuz`, 'kernel'),
+  ...requiredLibraries.map(([name, symbols]) => file(`usr/lib64/${name}`, `${symbols}\0`)),
+  file(`${tinyModules}/vmlinuz`, efiProgram()),
   file(`${tinyModules}/modules.dep`),
-  file(`${tinyModules}/modules.builtin`, requiredModules.map((name) => `kernel/${name}.ko\n`).join('')),
+  file(
+    `${tinyModules}/modules.builtin`,
+    Object.values(requiredModules)
+      .join(' ')
+      .split(' ')
+      .map((name) => `kernel/${name}.ko\n`)
+      .join(''),
+  ),
 ]
 
 export function digestOf(bytes: Buffer): string {

@@ -68,6 +68,8 @@ export const testPackages: Packages = {
 /** Only for tests that CI leaves out. */
 export const longTestPackages: Packages = {
   buildah: 'buildah',
+  'nfs-ganesha': 'ganesha.nfsd',
+  'nfs-ganesha-mem': '/usr/share/doc/nfs-ganesha-mem',
   postgresql: '/usr/lib/postgresql',
   'qemu-efi-aarch64': '/usr/share/AAVMF',
   'qemu-system-arm': 'qemu-system-aarch64',

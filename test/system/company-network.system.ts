@@ -20,7 +20,7 @@ import type { S3Target } from '../../src/core/ports.ts'
 import { sendRequest } from '../../src/system/http.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { provideMinio } from '../support/tools.ts'
-import { freePort } from '../vm/support/free-port.ts'
+import { freePort } from '../../src/lab/vm/free-port.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-company-'))
 const at = (name: string): string => join(directory, name)

@@ -16,7 +16,7 @@ import { buildahEnvironment, provideDebian, stepsOfPage } from './support/contai
 import { reached, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { readSlots, runningVersion } from './support/slots.ts'
-import { freePort } from './support/free-port.ts'
+import { freePort } from '../../src/lab/vm/free-port.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
 const tools = ['buildah', 'docker-registry', 'skopeo', 'socat', 'cosign', 'pyspdxtools']

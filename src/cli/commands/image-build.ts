@@ -9,6 +9,12 @@ import {
   kernelFlavours,
   suites,
 } from '../../os/image/packages.ts'
+import {
+  type ExtensionName,
+  extensionNames,
+  parseExtensions,
+} from '../../os/image/distributions/extensions.ts'
+import { parseKernelArguments } from '../../os/image/kernel-arguments.ts'
 import { versionPattern } from '../../os/model/entry-name.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import { type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
@@ -24,6 +30,19 @@ export const configFlag: Flag = {
   type: 'string',
   value: 'FILE',
   summary: 'cloud-config to put on the ISO; `-` reads stdin',
+}
+
+export const withFlag: Flag = {
+  type: 'string',
+  mayBeEmpty: true,
+  value: 'A,B',
+  multiple: true,
+  summary: `extensions: ${extensionNames.join(', ')}`,
+}
+
+/** Throws ERR_USAGE. */
+export function extensionsOf({ flags }: Invocation): readonly ExtensionName[] {
+  return parseExtensions([...flags.texts('with'), flags.isSet('wifi') ? 'wifi' : ''])
 }
 
 export const buildFlags: Readonly<Record<string, Flag>> = {
@@ -69,13 +88,14 @@ export const buildFlags: Readonly<Record<string, Flag>> = {
     choices: ['common', 'none'],
     summary: 'microcode and firmware of network cards (default: common)',
   },
-  wifi: { type: 'boolean', summary: 'add the drivers, firmware and programs for Wi-Fi' },
+  with: withFlag,
+  wifi: { type: 'boolean', summary: 'the same as --with wifi' },
   packages: {
     type: 'string',
     mayBeEmpty: true,
     value: 'A,B',
     multiple: true,
-    summary: 'additional Debian packages',
+    summary: 'additional Debian packages; those of DKMS are compiled',
   },
   fresh: { type: 'boolean', summary: 'fetch the latest Debian packages, including security fixes' },
   tree: { type: 'string', value: 'DIR', multiple: true, summary: 'files to add to the root filesystem' },
@@ -175,10 +195,8 @@ export async function build(
   const { imageCache } = await import('../../os/image/kit.ts')
   const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
   const version = checkVersion(flags.text('image-version') ?? defaultImageVersion)
-  const kernelArguments = (flags.text('kernel-arguments') ?? '').split(/\s+/).filter(Boolean)
-  const { isOwnParameter } = await import('../../os/image/stages/uki.ts')
-  const own = kernelArguments.find((word) => isOwnParameter(word))
-  if (own !== undefined) throw usage(`--kernel-arguments: muster sets '${own}' itself`)
+  const kernelArguments = parseKernelArguments(flags.text('kernel-arguments') ?? '')
+  const extensions = extensionsOf(invocation)
   const wanted = rootOf(invocation)
   const board = boardOf(invocation)
   const architecture = archOf(invocation) ?? (board === undefined ? 'x86_64' : 'aarch64')
@@ -197,7 +215,7 @@ export async function build(
         ? 'the configuration encrypts disks, which needs --secure-boot DIR: see `muster image keys --help`'
         : 'the configuration encrypts disks, which needs Secure Boot: run `muster image keys` first',
     )
-  if (needs.wifi && typeof wanted !== 'string' && !wanted.wifi)
+  if (needs.wifi && typeof wanted !== 'string' && !extensions.includes('wifi'))
     throw usage('the configuration has `wifi`, which needs --wifi')
   const named = ['contract', 'none'].includes(flags.text('k3s') ?? '') ? undefined : flags.text('k3s')
   const archives = flags.texts('airgap').filter((each) => each !== 'none')
@@ -213,7 +231,7 @@ export async function build(
       ? wanted
       : { ...wanted, packages: [...wanted.packages, ...(contract?.packages ?? [])] }
   // What is missing is said before anything is downloaded.
-  await prepareBuild({ root, architecture, board, cache: imageCache, mirrors, say })
+  await prepareBuild({ root, extensions, architecture, board, cache: imageCache, mirrors, say })
   const key = await imageKeyPath(invocation, true)
   const k3s = named && (await k3sFile(named, 'program', invocation, architecture))
   const airgap: string[] = []
@@ -228,6 +246,7 @@ export async function build(
     version,
     epoch,
     root,
+    extensions,
     mirrors,
     asBase,
     kernelArguments,
@@ -303,25 +322,26 @@ export function withK3s(invocation: Invocation, otherwise: string): Invocation {
   return { ...invocation, flags: complete.with('k3s', k3s) }
 }
 
-function rootOf({ flags }: Invocation): BuildOptions['root'] {
+function rootOf(invocation: Invocation): BuildOptions['root'] {
+  const { flags } = invocation
   const from = flags.text('from')
   const packages = flags.texts('packages').flatMap((list) => list.split(',').filter(Boolean))
   if (from !== undefined) {
     const given = ['debian', 'firmware', 'kernel'].find((name) => flags.text(name) !== undefined)
-    const other =
-      packages.length > 0 ? 'packages' : (['fresh', 'wifi'].find((name) => flags.isSet(name)) ?? given)
+    const other = packages.length > 0 ? 'packages' : flags.isSet('fresh') ? 'fresh' : given
     if (other !== undefined)
       throw usage(`--${other} is for the default root: with --from, change the Dockerfile instead`)
     return from
   }
   const kernel = (flags.text('kernel') ?? defaultRecipe.kernel) as KernelFlavour
-  if (kernel === 'cloud' && flags.isSet('wifi')) throw usage('--kernel cloud has no drivers for --wifi')
+  const hardware = extensionsOf(invocation).find((name) => /^(wifi|gpu-|nvidia)/.test(name))
+  if (kernel === 'cloud' && hardware !== undefined)
+    throw usage(`--kernel cloud has no drivers for ${flags.isSet('wifi') ? '--wifi' : hardware}`)
   return {
     debian: (flags.text('debian') ?? defaultRecipe.debian) as DebianRelease,
     kernel,
     // Virtual machines need neither microcode nor firmware.
     firmware: (flags.text('firmware') ?? (kernel === 'cloud' ? 'none' : 'common')) === 'common',
-    wifi: flags.isSet('wifi'),
     packages,
     fresh: flags.isSet('fresh'),
   }

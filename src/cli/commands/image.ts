@@ -7,22 +7,38 @@ import { usage } from '../arguments.ts'
 import { checkAgainstIso, injectInto, mediaConfig } from '../checked-config.ts'
 import { type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
-import { configFlag, imageBuildCommand } from './image-build.ts'
+import { configFlag, extensionsOf, imageBuildCommand, withFlag } from './image-build.ts'
 import { imageDiffCommand } from './image-diff.ts'
 import { imageKeysCommand } from './image-keys.ts'
 import { imagePushCommand } from './image-push.ts'
+import { imageTestCommand } from './image-test.ts'
 
 export const imageCommands: readonly Command[] = [
   imageBuildCommand,
   imageKeysCommand,
   imagePushCommand,
+  imageTestCommand,
+  {
+    path: ['image', 'dockerfile'],
+    summary: 'Print a Dockerfile for a root filesystem of your distribution',
+    description: `DISTRIBUTION is debian, ubuntu, fedora, opensuse, almalinux, rocky or centos, with or without a tag, or a container
+image whose name contains one of them. Build the result, and pass it to \`image build --from\`.`,
+    positionals: [{ name: 'DISTRIBUTION' }],
+    flags: { with: withFlag, ...archFlag('amd64') },
+    examples: ['muster image dockerfile ubuntu:24.04', 'muster image dockerfile fedora --with iscsi,nfs'],
+    run: async (invocation) => {
+      const { dockerfileOf } = await import('../../os/image/distributions/dockerfile.ts')
+      const { words, terminal } = invocation
+      terminal.stdout.write(dockerfileOf(words[0] ?? '', extensionsOf(invocation), archOf(invocation)))
+    },
+  },
   {
     path: ['image', 'check'],
     summary: 'Check that a container image has what muster needs',
     description:
       'ROOT is what `image build --from` takes. Lists everything that is missing with its package, and then exits with 1.',
     positionals: [{ name: 'ROOT' }],
-    flags: { ...archFlag('amd64'), ...outputFlag },
+    flags: { with: withFlag, ...archFlag('amd64'), ...outputFlag },
     examples: [
       'muster image check oci:registry.example.com/edge/root:1',
       'muster image check docker-archive:root.tar',
@@ -82,13 +98,14 @@ async function check(invocation: Invocation): Promise<0 | 1> {
     (line) => void terminal.stderr.write(`${line}\n`),
     invocation.signal,
     archOf(invocation),
+    extensionsOf(invocation),
   )
-  const { source, distribution, kernels, violations } = found
+  const { source, distribution, kernels, violations, added } = found
   const title = `${source} (${[distribution, ...kernels.map((release) => `Linux ${release}`)].join(', ')})`
   const lines = describeViolations(violations).map((line) => `  ${line}\n`)
   await printResource(terminal, formatOf(invocation), { apiVersion, kind: 'RootCheck', ...found }, () =>
     lines.length === 0
-      ? `${title} has everything that muster needs\n`
+      ? `${title} has everything that muster needs${added.length > 0 ? `. A build adds these from Debian: ${added.join(', ')}` : ''}\n`
       : `${title} cannot become an image:\n${lines.join('')}`,
   )
   return violations.length === 0 ? 0 : 1

@@ -15,6 +15,12 @@ const isoFlags: Readonly<Record<string, Flag>> = {
     summary: "public key of the base's publisher (default: that of the site's first base)",
   },
   ...buildFlags,
+  disk: {
+    type: 'string',
+    value: 'FORMAT',
+    choices: ['qcow2', 'raw'],
+    summary: 'also write a disk for virtual machines, which can be cloned',
+  },
   ...mediaFlags,
   forget: {
     type: 'string',
@@ -46,6 +52,8 @@ join. The ISO contains the token, so keep it private.`,
     'muster iso',
     'muster iso --base muster-0.4.0-amd64.base --base-key muster-base.pub',
     'muster iso --base oci:registry.example.com/base:0.4.0 --arch arm64',
+    'muster iso --with gpu-intel,iscsi --kernel-arguments intel_iommu=on',
+    'muster iso --disk qcow2',
     'muster iso --config site.yaml --k3s none',
   ],
   run: async (invocation) => {

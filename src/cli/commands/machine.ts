@@ -37,7 +37,7 @@ an action fails, the failure is reported and recorded, the remaining actions sti
     positionals: [{ name: 'DIR' }, { name: 'DEVICE' }],
     flags: rootFlag,
     examples: ['muster machine setup-card /MUSTER /dev/loop0'],
-    run: (invocation) => setupCard(invocation, rootOf(invocation)),
+    run: async (invocation) => setupCard(invocation, await machineOf(invocation)),
   },
   {
     path: ['machine', 'write-release'],

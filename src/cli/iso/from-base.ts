@@ -6,18 +6,29 @@ import { MusterError, unreadable, usage } from '../../errors/index.ts'
 import { keyText } from '../../os/image/base/header.ts'
 import { writeOwnerIso } from '../../os/image/base/owner-iso.ts'
 import { type OpenBase, openBase } from '../../os/image/base/read-base.ts'
+import { parseKernelArguments } from '../../os/image/kernel-arguments.ts'
+import { openSecrets } from '../../os/image/open-secrets.ts'
 import { signingKey } from '../../os/image/signing.ts'
 import { architectures } from '../../system/architectures.ts'
 import { archOf, imageDirectory } from '../arch-flag.ts'
 import { checkAgainstIso } from '../checked-config.ts'
 import type { Invocation } from '../command.ts'
-import { buildFlags, checkVersion, type Needs } from '../commands/image-build.ts'
+import { buildFlags, checkVersion, extensionsOf, type Needs } from '../commands/image-build.ts'
 import { imageKeyPath } from '../image-key.ts'
 import { giveToCaller, makeOutput } from '../image-output.ts'
 import { formatOf, printResource } from '../render.ts'
 
 /** Flags of a build that also apply to a base. */
-const commonFlags = new Set(['arch', 'config', 'key', 'out', 'output', 'image-version'])
+const commonFlags = new Set([
+  'arch',
+  'config',
+  'key',
+  'out',
+  'output',
+  'image-version',
+  'with',
+  'kernel-arguments',
+])
 
 interface BaseOrder {
   readonly source: string
@@ -38,6 +49,9 @@ export async function fromBase(
   const { flags, terminal, signal, site } = invocation
   const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
   refuseBuildFlags(invocation, needs)
+  const kernelArguments = parseKernelArguments(flags.text('kernel-arguments') ?? '').join(' ')
+  const extensions = extensionsOf(invocation)
+  for (const warning of openSecrets(kernelArguments.split(' '), [])) say(`warning: ${warning}`)
   const trusted = trustedPublisher(invocation)
   if (trusted === undefined && /^http:/i.test(source))
     throw usage("plain HTTP does not prove who sends the base: pass its publisher's key with --base-key FILE")
@@ -47,7 +61,7 @@ export async function fromBase(
   const { publisher, k3s } = base.header
   if (trusted !== undefined && trusted !== publisher)
     throw new MusterError('ERR_BASE_PUBLISHER', { source: base.name, publisher, trusted })
-  checkFit(invocation, base, needs)
+  checkFit(invocation, base, { ...needs, extensions, kernelArguments })
   if (lowest !== undefined && compareVersions(base.header.version, lowest) < 0)
     throw new MusterError('ERR_BASE_MISMATCH', {
       source: base.name,
@@ -66,7 +80,15 @@ export async function fromBase(
   }
   const path = join(output, 'muster.iso')
   const check = (part: string): Promise<void> => checkAgainstIso(config, part).then(() => addApps(part))
-  const manifest = await writeOwnerIso(base, path, { key, config, version, check, signal, onProgress })
+  const manifest = await writeOwnerIso(base, path, {
+    key,
+    config,
+    version,
+    kernelArguments,
+    check,
+    signal,
+    onProgress,
+  })
   const isoBytes = statSync(path).size
   giveToCaller([path], terminal)
   if (trusted === undefined)
@@ -115,7 +137,11 @@ function trustedPublisher({ flags, site }: Invocation): string | undefined {
 }
 
 /** Throws ERR_BASE_MISMATCH if the machines could not boot this base, or not run their configuration on it. */
-function checkFit(invocation: Invocation, { name: source, header }: OpenBase, needs: Needs): void {
+function checkFit(
+  invocation: Invocation,
+  { name: source, header }: OpenBase,
+  needs: Needs & { readonly extensions: readonly string[]; readonly kernelArguments: string },
+): void {
   const { flags, site } = invocation
   const refuse = (detail: string, remedy: string): never => {
     throw new MusterError('ERR_BASE_MISMATCH', { source, detail, remedy })
@@ -129,4 +155,14 @@ function checkFit(invocation: Invocation, { name: source, header }: OpenBase, ne
     refuse('it has no k3s', 'accept that with --k3s none')
   if (header.k3s !== '' && flags.isSet('k3s')) refuse('it contains k3s', 'leave out --k3s none')
   if (needs.wifi && !header.wifi) refuse('it has no Wi-Fi drivers', 'build with --base none')
+  const { extensions = ['qemu-guest-agent', ...(header.wifi ? ['wifi'] : [])], argumentBytes = 0 } = header
+  const absent = needs.extensions.filter((name) => !extensions.includes(name))
+  if (absent.length > 0)
+    refuse(`it lacks ${absent.join(', ')}`, 'take a base that has it, or build with --base none')
+  // A space separates them from what follows.
+  if (needs.kernelArguments !== '' && Buffer.byteLength(needs.kernelArguments) >= argumentBytes)
+    refuse(
+      `it has room for ${Math.max(0, argumentBytes - 1)} bytes of kernel arguments`,
+      `${argumentBytes === 0 ? 'take a base of 0.5.0 or later' : 'shorten them'}, or build with --base none`,
+    )
 }

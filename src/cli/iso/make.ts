@@ -3,6 +3,7 @@ import { appendToIso } from '../../apps/iso-pack.ts'
 import { isTokenOf } from '../../client/folder/config.ts'
 import { parseFolderConfig } from '../../client/folder/tokens.ts'
 import { usage } from '../../errors/index.ts'
+import type { DiskFormat } from '../../os/image/card/write-template.ts'
 import { signingKey } from '../../os/image/signing.ts'
 import { architectureNamed } from '../../system/architectures.ts'
 import { mediaFlags } from '../apps/flags.ts'
@@ -12,6 +13,7 @@ import type { Invocation } from '../command.ts'
 import { build, needsOf, withK3s } from '../commands/image-build.ts'
 import { imageKeyPath } from '../image-key.ts'
 import { k3sVersion } from '../k3s-release.ts'
+import { prepareDisk, renewDisks } from './disk.ts'
 import { fromBase } from './from-base.ts'
 import { architecturesOf, type Made, saveRecipe, type Step, stepOf, versionOf } from './recipe.ts'
 
@@ -54,6 +56,8 @@ async function makeIso(
   const needs = await needsOf(config)
   const source = flags.text('base') ?? (terminal.environment['MUSTER_BASE'] || 'none')
   if (source === 'none' && flags.isSet('base-key')) throw usage('--base-key needs --base')
+  const disk = flags.text('disk') as DiskFormat | undefined
+  if (disk !== undefined) await prepareDisk(invocation, disk, needs)
   await using stack = new AsyncDisposableStack()
   const { apps, addApps } = await appsOf(typed, invocation, isOwn ? (step?.apps ?? {}) : {}, config, stack)
   let made: Omit<Made, 'apps'> = {}
@@ -73,6 +77,11 @@ async function makeIso(
     const baseVersion = await fromBase(invocation, { source, config, needs, addApps, versionFor, lowest })
     made = { ...made, baseVersion }
   }
+  await renewDisks(
+    invocation,
+    flags.text('out') ?? imageDirectory(architectureNamed(architecture), site),
+    disk,
+  )
   if (isOwn && !typed.flags.isSet('out')) await saveRecipe(typed, site, architecture, { ...made, apps })
   return made
 }

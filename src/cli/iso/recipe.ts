@@ -19,8 +19,10 @@ const systemFlags = [
   ...['base', 'k3s', 'from', 'board', 'airgap', 'debian', 'firmware', 'wifi', 'packages', 'tree', 'kernel'],
   ...['kernel-arguments', 'epoch', 'compression'],
 ]
+/** They count for the version only if they are set, so that the folders of earlier releases keep theirs. */
+const laterFlags = ['with']
 const appFlags = ['values', 'release-key', 'delegate', 'follow', 'window', 'poll-interval']
-const remembered = [...systemFlags, 'mirror', ...appFlags]
+const remembered = [...systemFlags, ...laterFlags, 'disk', 'mirror', ...appFlags]
 
 /** A second architecture has its own. */
 const ofArchitecture = ['base', 'k3s', 'from', 'board', 'airgap']
@@ -201,7 +203,8 @@ export function versionOf(
 ): Required<Pick<Recipe, 'version' | 'digest'>> {
   const { first } = changed(typed, site, architecture)
   const parts = systemFlags.filter((name) => name !== 'base').map((name) => first[name] ?? null)
-  const digest = sha256(Buffer.from(canonicalJson([natural, imageKey, parts]))).slice(0, 16)
+  const later = laterFlags.flatMap((name) => first[name] ?? [])
+  const digest = sha256(Buffer.from(canonicalJson([natural, imageKey, [...parts, ...later]]))).slice(0, 16)
   const given = typed.flags.text('image-version')
   if (given !== undefined) return { version: given, digest }
   const { version: last, digest: before = digest } = site.settings().image ?? {}

@@ -47,8 +47,10 @@ export function dataDisksOf(
 
 /** Differences of one start of a machine from the lab's settings. */
 export interface StartOptions {
-  /** Disk as `nbd+unix:///?socket=PATH`; default: the machine's own file. */
+  /** Disk as `nbd+unix:///?socket=PATH` or a `.qcow2` file; default: the machine's own file. */
   readonly disk?: string
+  /** A NoCloud volume or a config drive, in a SATA CD drive. */
+  readonly seed?: string
   /** File of an additional disk, which the kernel finds before the machine's own. */
   readonly otherDisk?: string
   /** Files of more disks, which the kernel finds in this order. Each has its file name as its serial number. */
@@ -105,7 +107,7 @@ export function qemuArguments(
   special: StartOptions = {},
 ): string[] {
   const paths = machinePaths(machine.directory)
-  const { otherDisk, clock, hostPorts, oemString } = special
+  const { otherDisk, seed, clock, hostPorts, oemString } = special
   return [
     ...['-name', machine.name, '-uuid', machine.uuid],
     ...['-nodefaults', '-no-user-config', '-display', 'none'],
@@ -124,6 +126,12 @@ export function qemuArguments(
         ]),
     ...drive(diskOptions(special.disk ?? paths.disk)),
     ...device({ '': 'virtio-blk-pci', drive: 'disk', serial: machine.diskSerial, bootindex: '1' }),
+    ...(seed === undefined
+      ? []
+      : [
+          ...drive({ if: 'none', id: 'seed', format: 'raw', readonly: 'on', file: seed }),
+          ...device({ '': 'ide-cd', drive: 'seed' }),
+        ]),
     // Media can be inserted while the machine runs, so the bus exists even without an ISO.
     ...device({ '': 'virtio-scsi-pci', id: mediaBus }),
     ...(special.dataDisks ?? [...dataDisksOf(machine.directory, settings).keys()]).flatMap((file, index) => [
@@ -252,7 +260,14 @@ export function acceleratorArguments(
 function diskOptions(disk: string): Record<string, string> {
   return disk.startsWith('nbd')
     ? { if: 'none', id: 'disk', format: 'raw', file: disk, cache: 'writeback', discard: 'unmap' }
-    : { if: 'none', id: 'disk', format: 'raw', file: disk, cache: 'unsafe', discard: 'unmap' }
+    : {
+        if: 'none',
+        id: 'disk',
+        format: disk.endsWith('.qcow2') ? 'qcow2' : 'raw',
+        file: disk,
+        cache: 'unsafe',
+        discard: 'unmap',
+      }
 }
 
 function drive(fields: Readonly<Record<string, string>>): string[] {

@@ -144,6 +144,17 @@ function architectureOf({ iso, architecture }: OtherIso): Architecture {
   return isoArchitecture(iso, readFromIso(iso, imageFiles.manifest), architecture)
 }
 
+/** How the machines of an ISO would run. Installs QEMU if it is missing. Throws as `startVms` does. */
+export async function acceleratorFor(
+  media: OtherIso,
+  work: string,
+  say: (line: string) => void,
+): Promise<Accelerator> {
+  const architecture = architectureOf(media)
+  await provideFirmware(architecture, false, say)
+  return probeAccelerator(media.iso, work, architecture)
+}
+
 /** The ISO of a machine that differs from the rest of its lab, for example in its architecture. */
 export type OtherIso = Pick<VmOptions, 'iso' | 'architecture' | 'inject' | 'say'>
 

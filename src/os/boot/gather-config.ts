@@ -2,7 +2,7 @@ import { chmodSync, rmSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { configPaths, imageFiles, kernelParameters, systemPaths } from '../model/layout.ts'
 import type { AgentConfig, ConfigSource, Diagnostic, Rule } from '../../config/index.ts'
-import { asWarnings, readConfig, withSiteFile } from '../../config/index.ts'
+import { asWarnings, readConfig, readSeed, withSiteFile } from '../../config/index.ts'
 import type { TriedConfig } from '../site-config/site-config.ts'
 import { errorLocations, siteConfigOfMachine } from '../site-config/site-config.ts'
 import { errorText, messageOf } from '../../errors/index.ts'
@@ -169,7 +169,7 @@ async function liveSources(machine: Machine): Promise<Found> {
   // Padded with line feeds to its fixed size.
   const medium = { ...saved, text: saved?.text.trimEnd() ?? '' }
   const hasContent = medium.text !== '' || medium.remark !== undefined
-  const seed = await cidataSources(machine)
+  const seed = await seedSources(machine)
   const line = commandLineSource(root)
   return {
     sources: [
@@ -241,12 +241,14 @@ const seedMount = '/run/muster/cidata'
 /** Longest wait for udev to name all volumes, in seconds: a slow machine may have none to wait for. */
 const settleSeconds = 20
 
-/** `user-data` of a volume labelled `cidata`, as clouds and hypervisors attach it. */
-async function cidataSources(machine: Machine): Promise<Found> {
+/** What a NoCloud volume or a config drive says, as clouds and hypervisors attach them. */
+export async function seedSources(machine: Machine): Promise<Found> {
   const { root, run } = machine
   // Without udev, there is nothing to wait for.
   await run(['udevadm', 'settle', `--timeout=${settleSeconds}`]).catch(() => undefined)
-  const label = ['cidata', 'CIDATA'].find((name) => exists(root, `${seedDevice}/${name}`))
+  const label = ['cidata', 'CIDATA', 'config-2', 'CONFIG-2'].find((name) =>
+    exists(root, `${seedDevice}/${name}`),
+  )
   if (label === undefined) return nothingFound
   const device = under(root, `${seedDevice}/${label}`)
   makeDirectory(root, seedMount, { mode: 0o700 })
@@ -258,17 +260,7 @@ async function cidataSources(machine: Machine): Promise<Found> {
       return { ...nothingFound, leftOut: [why] }
     }
     try {
-      const names = namesIn(root, seedMount)
-      const saved = savedIfThere(root, `${seedMount}/user-data`)
-      const ignored = names.filter((name) => ['meta-data', 'vendor-data', 'network-config'].includes(name))
-      const notes = ignored.map((name) => `${name} on the volume ${label} is ignored: only user-data is read`)
-      if (saved === undefined)
-        return { ...nothingFound, notes: [...notes, `the volume ${label} has no user-data`] }
-      return {
-        ...nothingFound,
-        sources: [{ name: '50_cidata.yaml', path: `${label}:/user-data`, ...saved }],
-        notes,
-      }
+      return readSeed(label, (path) => savedIfThere(root, `${seedMount}/${path}`))
     } finally {
       await run(['umount', target])
     }

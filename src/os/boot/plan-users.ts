@@ -1,5 +1,5 @@
 import type { User } from '../../config/index.ts'
-import { listOf, planAccounts } from './accounts.ts'
+import { listOf, parse, planAccounts } from './accounts.ts'
 import type { AccountFiles, AccountsEnvironment } from './accounts.ts'
 import type { Action } from './actions.ts'
 import { problem, warning } from './actions.ts'
@@ -74,16 +74,12 @@ export function writeAccounts(before: AccountFiles, after: AccountFiles, reason:
   return (Object.keys(accountPaths) as (keyof AccountFiles)[]).flatMap((key): Action[] => {
     if (before[key] === after[key]) return []
     const { path, mode } = accountPaths[key]
-    return [
-      {
-        kind: 'file',
-        reason,
-        path,
-        content: after[key],
-        mode,
-        ...(key === 'shadow' || key === 'gshadow' ? { owner: { user: 0, group: 'shadow' } } : {}),
-      },
-    ]
+    const isSecret = key === 'shadow' || key === 'gshadow'
+    // Fedora and its relatives have no group that reads the passwords.
+    const secret = parse(after.group).has('shadow')
+      ? { owner: { user: 0, group: 'shadow' } }
+      : { mode: 0o600 }
+    return [{ kind: 'file', reason, path, content: after[key], mode, ...(isSecret && secret) }]
   })
 }
 

@@ -6,7 +6,7 @@ import type { AgentFiles } from './agent-files.ts'
 import { lateUnits, unitsAmong, unitsOf } from './late-units.ts'
 import { distributionOf } from './root/boot-parts.ts'
 import type { Root } from './root/root.ts'
-import { k3sComponent, musterComponent, rootComponents } from './sbom/components.ts'
+import { type Component, k3sComponent, musterComponent, rootComponents } from './sbom/components.ts'
 import { encodeSbom, sbomPath } from './sbom/spdx.ts'
 import { k3sEntries, type SystemContent, systemEntries } from './system-files.ts'
 import type { NewEntry } from '../../system/tar.ts'
@@ -24,6 +24,8 @@ export interface Additions extends Omit<SystemContent, 'like'> {
   /** The files of `--tree`. */
   readonly trees: readonly NewEntry[]
   readonly epochSeconds: number
+  /** The Debian packages from which the root has got programs. */
+  readonly added?: readonly Component[]
 }
 
 /** Directory for container images. Each boot links them to where k3s looks, which is on a partition of its own. */
@@ -43,6 +45,7 @@ export async function assemble(
     say('warning: the root has no readable database of dpkg or rpm, so the SBOM lacks its packages')
   const components = [
     ...packages,
+    ...(additions.added ?? []).filter(({ purl }) => !packages.some((each) => each.purl === purl)),
     musterComponent(musterVersion),
     ...agent.components,
     ...(k3s === undefined ? [] : [k3sComponent(k3s.version)]),

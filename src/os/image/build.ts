@@ -15,22 +15,25 @@ import { version as musterVersion } from '../../version.ts'
 import { signProgram } from '../secure/authenticode.ts'
 import { agentFiles } from './agent-files.ts'
 import { assemble } from './assemble.ts'
-import { unusableContent } from './unusable-content.ts'
+import { checkAccounts, unusableContent } from './unusable-content.ts'
 import { writeOutputs } from './write-outputs.ts'
 import { paddedConfig } from './media.ts'
 import { openSecrets } from './open-secrets.ts'
-import { type Recipe, unusedPathsOf } from './packages.ts'
+import { type RootOrder, provideRoot } from './provide-root.ts'
+import { extensionNames, extensions } from './distributions/extensions.ts'
+import { hasSelinux } from './distributions/normalise.ts'
+import { signModules } from './stages/sign-modules.ts'
+import { unusedPathsOf } from './packages.ts'
 import { withHeartbeat } from './progress.ts'
 import { efiFiles, kernelsOf } from './root/boot-parts.ts'
-import { checkContract, describeViolations, missingForXfsIn } from './root/contract.ts'
+import { missingFor, missingForXfsIn } from './root/contract.ts'
 import { trimRoot } from './root/left-out.ts'
-import { openRoot, parseFrom } from './root/open-root.ts'
+import { parseFrom } from './root/open-root.ts'
 import type { Root } from './root/root.ts'
-import { dropBrokenModules, warnOfBrokenModules } from './root/module-check.ts'
 import { sbomFile } from './sbom/spdx.ts'
 import { readSecureBootKeys } from './secure-boot-keys.ts'
 import { type SigningKey, signBytes, signingKey } from './signing.ts'
-import { provideBase, toolsForRoot } from './stages/base.ts'
+import { toolsForRoot } from './stages/base.ts'
 import { liveFile, makeEntries } from './stages/entries.ts'
 import { makeInitrd } from './stages/initrd.ts'
 import { emptyDirectory } from './stages/iso.ts'
@@ -48,7 +51,6 @@ import {
 import { addVerity, sha256Of, type Verity } from './stages/verity.ts'
 import { treeEntries } from './system-files.ts'
 import { provideTools, type Purpose } from './tools.ts'
-import { type Architecture, architectures } from '../../system/architectures.ts'
 import { checkAirgap } from './airgap.ts'
 import { readK3s } from './k3s-program.ts'
 import { isForeign } from './emulator.ts'
@@ -57,40 +59,25 @@ import { writeCard } from './card/write-card.ts'
 import { encodeEditableRecipes, encodeRecipes } from '../netboot/entry-recipes.ts'
 import { wpaSupplicant } from '../boot/wifi.ts'
 import { debianSources } from './apt-sources.ts'
-import { baseFile, blankKey } from './base/header.ts'
+import { argumentBytesMax, baseFile, blankArguments, blankKey } from './base/header.ts'
 import { writeBase } from './base/write-base.ts'
 import { checkoutKit, type ImageKit, installedKit, ownNative } from './kit.ts'
 import { installedPackage, nativeNames } from './native-packages.ts'
 
-/** The default root, which a build makes itself. */
-export interface DefaultRoot extends Omit<Recipe, 'architecture'> {
-  /** More Debian packages. */
-  readonly packages: readonly string[]
-  /** Makes a new Debian root with the newest packages, instead of using the cached one. */
-  readonly fresh: boolean
-}
-
 /** What goes into an image, and where it is written. */
-export interface BuildOptions {
+export interface BuildOptions extends RootOrder {
   /** Directory of the ISO and the image's files. */
   readonly output: string
-  /** Directory for what later builds reuse, such as the Debian root. */
-  readonly cache: string
-  readonly architecture: Architecture
   /** Also writes a card image for this board. */
   readonly board?: 'rpi4' | undefined
   readonly version: string
   readonly epoch: number
-  /** A value of `--from`, or the default root. */
-  readonly root: string | DefaultRoot
   /** zstd level of the root: 3 is quick, 15 and more is for releases. */
   readonly compression: number
   /** Path of an Ed25519 key in PEM. */
   readonly key: string
   /** Writes a base image, signed with `key`, instead of an ISO and an image. */
   readonly asBase?: boolean
-  /** Values of `--mirror`. */
-  readonly mirrors?: readonly string[]
   /** Directory of `muster image keys`. Left out: nothing is signed for the firmware. */
   readonly secureBoot?: string
   /** Cloud-config of the install media, checked by the caller. */
@@ -103,9 +90,6 @@ export interface BuildOptions {
   readonly trees: readonly string[]
   /** Archives of container images for k3s. */
   readonly airgap: readonly string[]
-  readonly say: (line: string) => void
-  /** Ends a pull from a registry. */
-  readonly signal?: AbortSignal
 }
 
 /** Result of a build. */
@@ -153,12 +137,8 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   if (typeof options.root === 'string') parseFrom(options.root)
   paddedConfig(options.config ?? '', mediaConfigBytes)
   const keys = options.secureBoot === undefined ? undefined : readSecureBootKeys(options.secureBoot)
-  const kernelArguments = [
-    ...(keys === undefined ? [] : signedParameters),
-    ...(asBase ? [blankKey] : []),
-    ...options.kernelArguments,
-  ]
-  checkCommandLine(kernelArguments)
+  const named = [...(keys === undefined ? [] : signedParameters), ...options.kernelArguments]
+  checkCommandLine([...named, ...(asBase ? [blankKey] : [])])
   const trees = options.trees.flatMap((directory) => treeEntries(directory))
   for (const warning of openSecrets(options.kernelArguments, trees)) say(`warning: ${warning}`)
   await stage('tools', () => prepareBuild(options))
@@ -169,14 +149,21 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const k3s = options.k3s === undefined ? undefined : await readK3s(options.k3s, architecture, say)
     if (options.airgap.length > 0)
       await stage('airgap', () => checkAirgap(options.airgap, { architecture, k3s, work, say }))
-    const root = await stage('base', () => provideRoot(options, work))
+    const { root, added } = await stage('base', () => provideRoot(options, work))
+    if (typeof options.root === 'string') checkAccounts(root, options.config, say)
+    const own = [...(hasSelinux(root) ? ['selinux=0'] : []), ...named]
+    const argumentBytes = asBase ? Math.min(argumentBytesMax, checkCommandLine([...own, blankKey])) : 0
+    const kernelArguments = asBase ? [...own, blankArguments(argumentBytes) + blankKey] : own
+    checkCommandLine(kernelArguments)
+    const signed = keys ? await signModules(root, keys.signer, work) : 0
+    if (signed > 0) say(`  signing ${signed} kernel module(s) for Secure Boot`)
     const fresh = typeof options.root !== 'string' && options.root.fresh
     const firmware =
       options.board && (await stage('board', () => raspberryPiFiles(root, { ...options, fresh })))
     const { agent, boot, epochSeconds } = await stage('programs', async () => {
       const [kit, parts] = await Promise.all([
         installedKit() ?? checkoutKit(work),
-        bootParts(root, work, architecture),
+        bootParts(root, work, options),
       ])
       return {
         agent: await agentFiles(kit, work, architecture),
@@ -188,15 +175,20 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const missing = keys === undefined ? [] : missingForEncryption(root)
     if (missing.length > 0)
       say(`warning: this image cannot unlock an encrypted disk: its root has no ${missing.join(', ')}`)
+    const lacking = new Map(extensionNames.map((name) => [name, asBase ? missingFor(root, name).length : 1]))
     const withoutXfs = missingForXfsIn(root)
     if (withoutXfs.length > 0)
       say(
         `warning: this image installs ext4, and cannot upgrade a machine with XFS: its root lacks ${withoutXfs.join(', ')}`,
       )
     await stage('root', async () => {
-      trimRoot(root, typeof options.root === 'string' ? [] : unusedPathsOf(options.root.packages))
+      trimRoot(
+        root,
+        typeof options.root === 'string' ? [] : unusedPathsOf(options.root.packages, options.extensions),
+      )
       const additions = {
         ...options,
+        added,
         agent,
         loader: signedLoader,
         trust: keys?.trust,
@@ -243,6 +235,10 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
       const content = {
         k3s: k3s?.version ?? (has('usr/local/bin/k3s') ? 'unknown' : ''),
         wifi: has(wpaSupplicant.slice(1)),
+        extensions: extensionNames.filter((name) =>
+          extensions[name].files ? options.extensions?.includes(name) : lacking.get(name) === 0,
+        ),
+        argumentBytes,
       }
       await stage('signature', () =>
         writeBase(iso, base, { version, architecture, ...content }, key.privateKey),
@@ -265,14 +261,16 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 
 /** Installs the tools of a build, or says all that is missing. Throws ERR_IMAGE_HOST, ERR_IMAGE_RIGHTS, ERR_IMAGE_TOOLS. */
 export async function prepareBuild(
-  options: Pick<BuildOptions, 'root' | 'architecture' | 'board' | 'cache' | 'mirrors' | 'say'>,
+  options: Pick<BuildOptions, 'root' | 'extensions' | 'architecture' | 'board' | 'cache' | 'mirrors' | 'say'>,
 ): Promise<void> {
-  const { root, architecture, cache } = options
+  const { root, extensions: wanted = [], architecture, cache } = options
   if (process.platform !== 'linux') throw new MusterError('ERR_IMAGE_HOST')
   debianSources('', options.mirrors)
   const purposes: Purpose[] = ['image']
   if (typeof root !== 'string')
-    purposes.push(...toolsForRoot(cache, { ...root, architecture }, root.packages, root.fresh))
+    purposes.push(
+      ...toolsForRoot(cache, { ...root, architecture, extensions: wanted }, root.packages, root.fresh),
+    )
   if (options.board && !purposes.includes('base')) purposes.push('base')
   if (isForeign(architecture)) purposes.push(architecture)
   if (!ownNative(installedKit(), architecture) && !nativeNames(architecture).every(installedPackage))
@@ -280,30 +278,11 @@ export async function prepareBuild(
   await provideTools(options.say, purposes)
 }
 
-/** The root of an image, which keeps the contract. */
-async function provideRoot(
-  { root: wanted, architecture, cache, mirrors, say, signal }: BuildOptions,
-  work: string,
-): Promise<Root> {
-  const source =
-    typeof wanted === 'string'
-      ? wanted
-      : `tar:${await provideBase(cache, { ...wanted, architecture }, wanted.packages, { fresh: wanted.fresh, mirrors, say })}`
-  const root = await openRoot(source, work, say, signal, architectures[architecture].name)
-  const violations = describeViolations(checkContract(root, architecture))
-  if (violations.length > 0)
-    throw new MusterError('ERR_IMAGE_CONTRACT', { source, detail: violations.join('; ') })
-  await (typeof wanted === 'string'
-    ? warnOfBrokenModules(root, work, say)
-    : dropBrokenModules(root, work, `${parseFrom(source).place}.modules.json`, say))
-  return root
-}
-
 /** What boots an image. All of it is from its root, and nothing from the build machine. */
 async function bootParts(
   root: Root,
   work: string,
-  architecture: Architecture,
+  { architecture, extensions: wanted = [] }: BuildOptions,
 ): Promise<Pick<UkiParts, 'stub' | 'kernel' | 'initrd'> & { loader: Buffer; release: string }> {
   const [kernel] = kernelsOf(root)
   const efi = efiFiles(architecture)
@@ -314,7 +293,12 @@ async function bootParts(
     loader,
     kernel: program,
     release: kernel.release,
-    initrd: await makeInitrd(root, kernel, join(work, 'modules')),
+    initrd: await makeInitrd(
+      root,
+      kernel,
+      join(work, 'modules'),
+      wanted.flatMap((name) => extensions[name].persistent ?? []),
+    ),
   }
 }
 

@@ -6,7 +6,6 @@ import { ukiHeadBytes } from '../model/uki.ts'
 import type { ImageSource } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
 import { decodeSbom, type ListedPackage, sbomFile } from './sbom/spdx.ts'
-import { isOwnParameter } from './stages/uki.ts'
 
 /** What is compared of an image. */
 export interface ImageSummary {
@@ -58,7 +57,7 @@ export async function summarise(source: Pick<ImageSource, 'name' | 'read' | 'ope
   const part = { offset: 0, bytes: Math.min(ukiHeadBytes, manifest.files[imageFiles.installed].bytes) }
   const head = await buffer(source.open(imageFiles.installed, part))
   const words = new TextDecoder().decode(sectionContent(head, '.cmdline')).split(/[\s\p{Cc}]+/u)
-  const kernelArguments = words.filter((word) => word !== '' && !isOwnParameter(word))
+  const kernelArguments = words.filter((word) => word !== '' && !/^muster\.(?!config=)/.test(word))
   return { source: source.name, manifest, kernelArguments, packages }
 }
 

@@ -73,20 +73,28 @@ export function findLibrary(root: Root, name: string, architecture: Architecture
     .find((path) => root.file(path) !== undefined)
 }
 
-/** Paths of the dynamic loader and all libraries that a program of a root needs, and the names of those that it lacks. */
+/** Paths of the dynamic loader and all libraries that a program of a root needs, and the names of those that it lacks.
+ * @param directory the only one that is searched
+ */
 export function librariesOf(
   root: Root,
   program: string,
+  directory?: string,
 ): { readonly paths: readonly string[]; readonly missing: readonly string[] } {
   const linkage = (path: string): Linkage | undefined => linkageOf(root.read(path) ?? Buffer.alloc(0))
   const architecture = architectureNamed(architectureOf(root.read(program) ?? Buffer.alloc(0))) ?? 'x86_64'
   const found = new Map<string, string | undefined>()
-  const loader = linkage(program)?.interpreter?.slice(1)
+  const loader = linkage(program)
+    ?.interpreter?.slice(1)
+    .replace(/.*(?=\/)/, (own) => directory ?? own)
   if (loader !== undefined) found.set(loader.replace(/.*\//, ''), root.file(loader) && loader)
   const toRead = [program]
   for (let path = toRead.pop(); path !== undefined; path = toRead.pop()) {
     for (const name of (linkage(path)?.libraries ?? []).filter((each) => !found.has(each))) {
-      const library = findLibrary(root, name, architecture)
+      const library =
+        directory === undefined
+          ? findLibrary(root, name, architecture)
+          : root.file(`${directory}/${name}`) && `${directory}/${name}`
       found.set(name, library)
       if (library !== undefined) toRead.push(library)
     }

@@ -32,9 +32,14 @@ type Path = readonly string[]
 
 /** Reports what a machine would refuse or leave out: makes its plans, with an image in place of the machine. */
 export const machineRule: Rule = (config, flags) => [
-  ...new Rehearsal(config).faults,
+  ...accountsRule(imageAccounts)(config, flags),
   ...siteFilesRule(config, flags),
 ]
+
+/** The plans alone, for an image with these accounts. */
+export function accountsRule(accounts: AccountFiles): Rule {
+  return (config) => new Rehearsal(config, accounts).faults
+}
 
 /** Placeholder facts: validation runs before there is a machine. */
 const facts = {
@@ -52,9 +57,10 @@ const facts = {
 class Rehearsal {
   readonly faults: RuleViolation[] = []
   readonly #written: ReadonlySet<string>
-  #accounts: AccountFiles = imageAccounts
+  #accounts: AccountFiles
 
-  constructor({ machine, hostname }: AgentConfig) {
+  constructor({ machine, hostname }: AgentConfig, accounts: AccountFiles) {
+    this.#accounts = accounts
     this.#written = writtenPaths(machine)
     this.#check([], planHostname(hostname, facts, ''))
     this.#check([], planTimeZone(machine.timeZone, hasTimeZone))

@@ -1,4 +1,6 @@
 import { type Architecture, architectures } from '../../system/architectures.ts'
+import { type ExtensionName, extensions } from './distributions/extensions.ts'
+import { debianFamily } from './distributions/families.ts'
 
 // What the default root consists of, as data. mmdebstrap's options, its cache key and docs/Dockerfile are derived from it.
 
@@ -21,8 +23,7 @@ export interface Recipe {
   readonly kernel: KernelFlavour
   /** Whether it has microcode and the firmware of common network cards. */
   readonly firmware: boolean
-  /** Set if it has the drivers and programs for Wi-Fi. */
-  readonly wifi?: boolean
+  readonly extensions?: readonly ExtensionName[]
 }
 
 /** The root of a build without options. */
@@ -34,10 +35,11 @@ export function packagesOf({
   debian,
   kernel,
   firmware,
-  wifi,
+  extensions: wanted = [],
 }: Recipe): readonly string[] {
   const { name, microcode } = architectures[architecture]
-  return [
+  const wifi = wanted.includes('wifi')
+  const all = [
     ...basePackages,
     `${kernelPackages[kernel]}-${name}`,
     // Debian 13 moved names such as US/Eastern there.
@@ -45,10 +47,20 @@ export function packagesOf({
     ...(firmware ? [...microcode, ...firmwarePackages] : []),
     // In Debian 12, firmware-misc-nonfree has these files.
     ...(firmware && debian !== '12' ? ['firmware-intel-misc'] : []),
-    ...(wifi ? wifiPackages : []),
+    ...wanted
+      .flatMap((each) => debianFamily.extensions[each]?.split(' ') ?? [])
+      .map((each) =>
+        debian === '12' && each === 'firmware-intel-graphics' ? 'firmware-misc-nonfree' : each,
+      ),
     ...(wifi && firmware ? wifiFirmware : []),
     ...(wifi && firmware && debian !== '12' ? ['firmware-mediatek'] : []),
-  ].toSorted()
+  ]
+  return [...new Set(all)].toSorted()
+}
+
+/** Whether a package has the sources of kernel modules, which a build compiles. */
+export function isCompiled(name: string): boolean {
+  return name.endsWith('-dkms')
 }
 
 /** Firmware for wired network cards of Broadcom, Realtek, Chelsio and others. */
@@ -58,8 +70,6 @@ const firmwarePackages: readonly string[] = [
   'firmware-misc-nonfree',
   'firmware-realtek',
 ]
-
-const wifiPackages: readonly string[] = ['iw', 'wireless-regdb', 'wpasupplicant']
 
 /** Realtek's is in the package for its wired cards. */
 const wifiFirmware: readonly string[] = ['firmware-atheros', 'firmware-brcm80211', 'firmware-iwlwifi']
@@ -120,14 +130,20 @@ export const basePackages: readonly string[] = [
 ]
 
 /** Lines for dpkg's configuration: what it does not unpack, and the exceptions. */
-export function dpkgOptions({ debian, kernel, wifi }: Recipe): readonly string[] {
+export function dpkgOptions({ debian, kernel, extensions: wanted = [] }: Recipe): readonly string[] {
+  const drivers = new Set(wanted.flatMap((name) => extensions[name].drivers ?? []))
+  const includes = [
+    ...pathIncludes,
+    ...(wanted.includes('wifi') ? wifiIncludes : []),
+    ...[...drivers].map((path) => `/lib/modules/*/kernel/drivers/${path}`),
+  ]
   // dpkg compares the paths in the package. Those of Debian 12 are not below /usr yet.
   const placed = (path: string): string =>
     debian !== '12' && path.startsWith('/lib/') ? `/usr${path}` : path
   const excludes = kernel === 'full' ? fileExcludes : [...fileExcludes, ...driverExcludes]
   return [
     ...excludes.map((path) => `path-exclude=${placed(path)}`),
-    ...[...pathIncludes, ...(wifi ? wifiIncludes : [])].map((path) => `path-include=${placed(path)}`),
+    ...includes.map((path) => `path-include=${placed(path)}`),
     ...(kernel === 'full' ? [] : dependentExcludes).map((path) => `path-exclude=${placed(path)}`),
   ]
 }
@@ -234,8 +250,13 @@ const wifiIncludes: readonly string[] = [
 ]
 
 /** Paths that an image leaves out of a default root with these additional packages, because nothing in it needs them. */
-export function unusedPathsOf(packages: readonly string[]): readonly RegExp[] {
-  return packages.length === 0 ? [...unusedPaths, ...scrubDependencies] : unusedPaths
+export function unusedPathsOf(
+  packages: readonly string[],
+  wanted: readonly ExtensionName[] = [],
+): readonly RegExp[] {
+  return packages.length === 0 && !wanted.includes('zfs')
+    ? [...unusedPaths, ...scrubDependencies]
+    : unusedPaths
 }
 
 /** xfsprogs brings 70 MB of Python and ICU for its online check. An additional package may need them too. */

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { sha256 } from '../../system/sha256.ts'
 import { persistentPaths, systemPaths } from '../model/layout.ts'
 import { keysDirectory } from '../boot/plan-keys.ts'
+import { enabledLink, symlink, textFile } from './new-files.ts'
 import { maskedUnits, rootfsFiles } from './rootfs.ts'
 import type { NewEntry } from '../../system/tar.ts'
 
@@ -14,6 +15,8 @@ export interface SystemContent {
   readonly imageKey: string | undefined
   /** The distribution of the root and those that it is derived from, as os-release names them. */
   readonly like: readonly string[]
+  /** The owner's own. With them in the root, images that differ only in these have different ids. */
+  readonly kernelArguments?: readonly string[]
 }
 
 /** Name of a machine whose configuration has no `hostname`. */
@@ -37,38 +40,42 @@ const maskedGenerators: readonly string[] = [
 
 /** The files that turn a root into a muster machine: units, settings, names, keys, mount points. */
 export function systemEntries(content: SystemContent): readonly NewEntry[] {
-  const { imageKey } = content
+  const { imageKey, kernelArguments = [] } = content
   const units = rootfsFiles()
   return [
-    ...units.map((unit) => ({ ...text(unit.path, unit.text), mode: unit.mode })),
+    ...units.map((unit) => ({ ...textFile(unit.path, unit.text), mode: unit.mode })),
     ...units.flatMap((unit) => enabling(unit.path, unit.text)),
-    ...maskedUnits.map((name) => link(`etc/systemd/system/${name}`, '/dev/null')),
-    ...maskedGenerators.map((name) => link(`etc/systemd/system-generators/${name}`, '/dev/null')),
-    ...enabledUnits.flatMap(([wants, unit]) => [
-      link(`etc/systemd/system/${wants}.wants/${unit}`, `/lib/systemd/system/${unit}`),
-    ]),
-    link('etc/systemd/system/default.target', '/lib/systemd/system/multi-user.target'),
-    text(systemPaths.release, osRelease(content)),
-    link('etc/os-release', `..${systemPaths.release}`),
+    ...maskedUnits.map((name) => symlink(`etc/systemd/system/${name}`, '/dev/null')),
+    ...maskedGenerators.map((name) => symlink(`etc/systemd/system-generators/${name}`, '/dev/null')),
+    ...enabledUnits.map(([target, unit]) => enabledLink(target, unit)),
+    symlink('etc/systemd/system/default.target', '/lib/systemd/system/multi-user.target'),
+    textFile(systemPaths.release, osRelease(content)),
+    symlink('etc/os-release', `..${systemPaths.release}`),
     // Configurations write this file, which systemd reads only through a link.
-    link('etc/sysctl.d/99-sysctl.conf', '../sysctl.conf'),
+    symlink('etc/sysctl.d/99-sysctl.conf', '../sysctl.conf'),
     // At boot, the clock is set to at least the time of this file: on some machines, it stops without power.
-    text('/usr/lib/clock-epoch', ''),
-    ...(imageKey === undefined ? [] : [text(`${systemPaths.imageKeys}/${keyName(imageKey)}.pem`, imageKey)]),
-    text('/etc/machine-id', ''),
-    text('/etc/hostname', `${hostName}\n`),
+    textFile('/usr/lib/clock-epoch', ''),
+    ...(imageKey === undefined
+      ? []
+      : [textFile(`${systemPaths.imageKeys}/${keyName(imageKey)}.pem`, imageKey)]),
+    ...(kernelArguments.length === 0
+      ? []
+      : [textFile('/usr/lib/muster/kernel-arguments.sha256', `${sha256(kernelArguments.join(' '))}\n`)]),
+    textFile('/etc/machine-id', ''),
+    textFile('/etc/hostname', `${hostName}\n`),
     // sudo looks up the machine's own name.
-    text(
+    textFile(
       '/etc/hosts',
       `127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n127.0.1.1 ${hostName}\n`,
     ),
     // sshd uses the first value that it reads, so a file that comes earlier in the alphabet takes precedence.
-    text(
+    textFile(
       '/etc/ssh/sshd_config.d/90-muster.conf',
-      `AuthorizedKeysFile ${keysDirectory}/%u .ssh/authorized_keys\n`,
+      // The health check reads the pid file.
+      `AuthorizedKeysFile ${keysDirectory}/%u .ssh/authorized_keys\nPidFile /run/sshd.pid\n`,
     ),
-    link('etc/resolv.conf', '/run/systemd/resolve/resolv.conf'),
-    text('/etc/fstab', '# Everything is mounted by the initrd.\n'),
+    symlink('etc/resolv.conf', '/run/systemd/resolve/resolv.conf'),
+    textFile('/etc/fstab', '# Everything is mounted by the initrd.\n'),
     ...[
       '/dev',
       '/proc',
@@ -101,7 +108,7 @@ function enabling(path: string, unit: string): readonly NewEntry[] {
   return [...unit.matchAll(/^(WantedBy|RequiredBy)=(.+)$/gm)].flatMap((match) => {
     const kind = match[1] === 'WantedBy' ? 'wants' : 'requires'
     const targets = (match[2] ?? '').split(/\s+/).filter(Boolean)
-    return targets.map((target) => link(`etc/systemd/system/${target}.${kind}/${name}`, path))
+    return targets.map((target) => symlink(`etc/systemd/system/${target}.${kind}/${name}`, path))
   })
 }
 
@@ -126,7 +133,7 @@ function keyName(pem: string): string {
 export function k3sEntries(program: Buffer): readonly NewEntry[] {
   return [
     { path: 'usr/local/bin/k3s', kind: 'file', mode: 0o755, content: program },
-    link('usr/local/bin/kubectl', 'k3s'),
+    symlink('usr/local/bin/kubectl', 'k3s'),
   ]
 }
 
@@ -139,7 +146,7 @@ export function treeEntries(directory: string, prefix = ''): readonly NewEntry[]
     const path = prefix === '' ? name : `${prefix}/${name}`
     const full = join(directory, path)
     const stat = lstatSync(full)
-    if (stat.isSymbolicLink()) return [link(path, readlinkSync(full))]
+    if (stat.isSymbolicLink()) return [symlink(path, readlinkSync(full))]
     const mode = stat.mode & 0o7777
     if (stat.isFile()) {
       const content = stat.size > inMemoryMax ? { from: full } : { content: readFileSync(full) }
@@ -147,12 +154,4 @@ export function treeEntries(directory: string, prefix = ''): readonly NewEntry[]
     }
     return [{ path, kind: 'directory', mode }, ...treeEntries(directory, path)]
   })
-}
-
-function text(path: string, content: string): NewEntry {
-  return { path: path.replace(/^\//, ''), kind: 'file', mode: 0o644, content: Buffer.from(content) }
-}
-
-function link(path: string, target: string): NewEntry {
-  return { path, kind: 'symlink', mode: 0o777, target }
 }

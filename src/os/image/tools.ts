@@ -18,6 +18,8 @@ const packageOf = {
     xz: 'xz-utils',
   },
   base: { mmdebstrap: 'mmdebstrap', tar: 'tar', [debianKeyring]: 'debian-archive-keyring' },
+  raw: { 'mkfs.vfat': 'dosfstools', mcopy: 'mtools', mmd: 'mtools' },
+  qcow2: { 'qemu-img': 'qemu-utils' },
   rootless: { newuidmap: 'uidmap' },
   download: { npm: 'npm' },
   x86_64: crossTools('x86_64'),

@@ -1,7 +1,9 @@
-import { readConfig } from '../../config/index.ts'
+import { formatDiagnostic, readConfig, type Rule } from '../../config/index.ts'
+import { MusterError } from '../../errors/index.ts'
+import { readAccounts } from '../boot/plan-users.ts'
 import { savedText } from '../../system/saved-text.ts'
 import { kernelParameters, persistentPaths, systemPaths } from '../model/layout.ts'
-import { machineRule } from './machine-rule.ts'
+import { accountsRule, machineRule } from './machine-rule.ts'
 import type { Root } from './root/root.ts'
 
 const configDirectory = 'usr/lib/muster/config.d'
@@ -9,6 +11,20 @@ const configDirectory = 'usr/lib/muster/config.d'
 /** Warnings about what a Dockerfile, `--tree` or `--kernel-arguments` put into an image, and a machine cannot use. */
 export function unusableContent(root: Root, kernelArguments: readonly string[]): readonly string[] {
   return [...hiddenFiles(root), ...configErrors(root, kernelArguments)]
+}
+
+/** A configuration was validated against the accounts of the default root. Says what differs with these. Throws ERR_CONFIG_INVALID. */
+export function checkAccounts(root: Root, text: string | undefined, say: (line: string) => void): void {
+  const faultsBy = (rule: Rule): ReturnType<typeof readConfig>['diagnostics'] =>
+    readConfig([{ path: 'the configuration', text: text ?? '' }], 'machine', [rule], 'new').diagnostics
+  const known = new Set(faultsBy(machineRule).map(({ path, message }) => `${path} ${message}`))
+  const accounts = readAccounts((path) => root.read(path)?.toString() ?? '')
+  const faults = faultsBy(accountsRule(accounts)).filter(
+    ({ path, message }) => !known.has(`${path} ${message}`),
+  )
+  for (const fault of faults) say(formatDiagnostic(fault, { colour: false }))
+  const count = faults.filter(({ severity }) => severity === 'error').length
+  if (count > 0) throw new MusterError('ERR_CONFIG_INVALID', { count })
 }
 
 function hiddenFiles(root: Root): readonly string[] {

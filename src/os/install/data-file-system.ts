@@ -11,13 +11,13 @@ import { type DataFileSystem, missingForXfs } from '../model/xfs.ts'
 import { loadFile } from './admit-entry.ts'
 import type { OpenImage } from './open-image.ts'
 
-/** The file system for the data of a new installation with this boot entry. Logs why, if that is ext4. */
+/** The file system for the data of a new installation with this boot entry, or of the running image. Logs why, if that is ext4. */
 export async function chooseFileSystem(
   run: RunProgram,
-  entry: Uint8Array,
+  entry: Uint8Array | 'running',
   say: (line: string) => void,
 ): Promise<DataFileSystem> {
-  const missing = supportsXfs(entry) ? await missingHere(run) : undefined
+  const missing = entry === 'running' || supportsXfs(entry) ? await missingHere(run) : undefined
   if (missing?.length === 0) return 'xfs'
   const cause = missing ? `the installer lacks ${missing.join(', ')}` : 'the image does not support XFS'
   say(`the data partition gets ext4, on which backups pause pods for longer: ${cause}`)

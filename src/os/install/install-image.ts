@@ -69,6 +69,8 @@ export interface InstallInit extends MachineIdentity {
   readonly architecture: Architecture
   /** Set if the boot partition and slot a are already written, as on a card image. */
   readonly isCard?: boolean
+  /** Set if the disk may boot only in the machine with this SMBIOS UUID. */
+  readonly machineUuid?: string | undefined
   readonly wishes: RequestedPartitions
   /** Files of the configuration, as they are in its directory. */
   readonly cloudConfig: readonly CloudConfigFile[]
@@ -246,7 +248,7 @@ class Installation {
   }
 
   async #writeConfig(moved: (bytes: number) => void): Promise<void> {
-    const { cloudConfig, machineId, hostKey = {}, encryption } = this.#init
+    const { cloudConfig, machineId, machineUuid, hostKey = {}, encryption } = this.#init
     const { version, imageId } = this.#manifest
     const records = withTrial(noRecords, { imageId, version, from: '' }, null)
     const file = (path: string, mode: number, content: string): NewFile => ({
@@ -259,6 +261,7 @@ class Installation {
       // These files contain the token.
       ...cloudConfig.map(({ name, text }) => file(`${configPaths.cloudConfig}/${name}`, 0o600, text)),
       file(configPaths.machineId, 0o444, `${machineId}\n`),
+      ...(machineUuid ? [file(configPaths.machineUuid, 0o444, `${machineUuid}\n`)] : []),
       ...Object.entries(hostKey).map(([name, text]) => file(`${configPaths.sshKeys}/${name}`, 0o600, text)),
       file(configPaths.receipt, 0o644, encodeReceipt(this.receipt)),
       file(configPaths.images, 0o644, encodeRecords(records)),

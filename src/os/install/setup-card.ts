@@ -1,16 +1,20 @@
 import { randomBytes, randomUUID } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { readConfig } from '../../config/index.ts'
+import { copyApps } from '../../apps/iso-pack.ts'
+import { type ConfigSource, readConfig } from '../../config/index.ts'
 import { MusterError } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
+import { readIfPossible } from '../../system/files.ts'
 import { version } from '../../version.ts'
-import { card, cardPartitions } from '../model/card.ts'
+import { appsOffset, card, cardPartitions } from '../model/card.ts'
 import { decodeGpt, primaryTable } from '../model/gpt.ts'
 import { imageFiles, systemPaths } from '../model/layout.ts'
 import { edgeBytes, type PlannedPartition } from '../model/partitions.ts'
 import type { DiskTarget, InstallerComponents } from '../ports.ts'
 import { createInstaller } from '../wiring/installer.ts'
-import { installImage } from './install-image.ts'
+import { chooseFileSystem } from './data-file-system.ts'
+import { type CloudConfigFile, installImage } from './install-image.ts'
 import { readInstallOptions } from './install-options.ts'
 import { openImage } from './open-image.ts'
 import { cannotEncrypt } from './prepare-encryption.ts'
@@ -22,8 +26,10 @@ export interface CardSetup {
   /** A copy of the files on the card's setup partition. */
   readonly directory: string
   readonly device: string
-  /** The site's file, checked by the caller. */
-  readonly config: string
+  /** The site's file and what the hypervisor says, checked by the caller. */
+  readonly sources: readonly (ConfigSource & CloudConfigFile)[]
+  /** Whether it is a disk for virtual machines, not a board's. */
+  readonly isTemplate: boolean
   readonly say: (line: string) => void
 }
 
@@ -32,16 +38,19 @@ export interface CardSetup {
  * touches only unused space, so an interrupted setup starts over. Throws ERR_CARD, ERR_ENCRYPTION, and as `installImage`.
  */
 export async function setUpCard(
-  { root, directory, device, config, say }: CardSetup,
+  { root, directory, device, sources, isTemplate, say }: CardSetup,
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
-  const { options } = readInstallOptions(
-    readConfig([{ path: card.configFile, text: config }], 'machine').config?.machine.install,
-  )
-  if (options.encrypt !== 'none') throw cannotEncrypt('a board that boots from a card has no Secure Boot')
+  const { options } = readInstallOptions(readConfig(sources, 'machine').config?.machine.install)
+  if (options.encrypt !== 'none')
+    throw cannotEncrypt(
+      isTemplate
+        ? 'only an installation from the ISO can do that'
+        : 'a board that boots from a card has no Secure Boot',
+    )
   const { espBytes, slotBytes, ...wishes } = options.partitions
   if ((espBytes ?? slotBytes) !== undefined)
-    say('warning: the sizes of the boot partition and the slots are fixed on a card')
+    say('warning: the sizes of the boot partition and the slots cannot be set for a card image or a template')
   const verify = await installer.readKeys([join(root, systemPaths.imageKeys)])
   const source = await installer.openSource(`dir:${join(directory, imageFiles.directory)}`)
   const signed = await openImage(source, verify)
@@ -55,6 +64,8 @@ export async function setUpCard(
   // Only the root is copied. The installer verifies both copies against the manifest.
   const inSlot = { offset: slot.offset, bytes: manifest.files[imageFiles.root].bytes }
   const image = { ...signed, open: () => readRegion(disk, inSlot, chunkBytesDefault) }
+  const bytes = isTemplate ? Number(readFileSync(join(directory, card.templateFile), 'utf8')) : 0
+  const apps = { path: device, offset: appsOffset(setup), bytes }
   let last = ''
   await installImage(
     { disk, image, fileSystems: installer.fileSystems },
@@ -62,7 +73,12 @@ export async function setUpCard(
       architecture: manifest.architecture,
       isCard: true,
       wishes,
-      cloudConfig: [{ name: '20_medium.yaml', text: config }],
+      cloudConfig: sources.map(({ name, text }) => ({ name, text })),
+      ...(isTemplate && {
+        fileSystem: options.fileSystem ?? (await chooseFileSystem(installer.run, 'running', say)),
+        machineUuid: await virtualUuid(root, installer),
+      }),
+      fillData: bytes > 0 ? (data) => copyApps(apps, data) : undefined,
       machineId: randomBytes(16).toString('hex'),
       newGuid: randomUUID,
       installer: version,
@@ -72,9 +88,18 @@ export async function setUpCard(
       },
     },
   )
-  // Slot b now starts with the site's file, followed by the backup of the old table.
-  await disk.write(setup.offset, new Uint8Array(setup.bytes + edgeBytes))
+  // A slot still has the site's file, the backup of the old table, and the applications.
+  for (let at = setup.offset; at < apps.offset + bytes; at += edgeBytes)
+    await disk.write(at, new Uint8Array(edgeBytes))
   await disk.flush()
+}
+
+/** Undefined on hardware, whose disk may move to another board. */
+async function virtualUuid(root: string, { run }: InstallerComponents): Promise<string | undefined> {
+  const found = await run(['systemd-detect-virt', '--vm']).catch(() => undefined)
+  return found?.exitCode === 0
+    ? readIfPossible(join(root, '/sys/class/dmi/id/product_uuid'))?.trim()
+    : undefined
 }
 
 async function hasExactly(disk: DiskTarget, partitions: readonly PlannedPartition[]): Promise<boolean> {

@@ -167,6 +167,8 @@ export const configPaths = {
   /** A directory: chunk lists and small files of releases, to serve them to peers (`src/os/releases/`). */
   releases: 'releases',
   machineId: 'machine-id',
+  /** The SMBIOS UUID of the virtual machine in which a template was set up. The initrd boots in no other. */
+  machineUuid: 'machine-uuid',
   /** Identity and votes; bound to /var/lib/muster. */
   state: 'state',
   /** In `state`. */

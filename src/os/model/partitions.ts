@@ -24,6 +24,13 @@ const fat32ClustersMin = 65_525
 const fat32TableSectorsMax = 1_200
 /** Smallest slot by default. Larger images get twice their size, so that they can grow. */
 const slotBytesMin = 512 * mebibyte
+/** Slots never grow, and drivers can multiply an image. So each gets this share of a large disk, up to this size. */
+const roomySlot = { share: 1 / 20, bytesMax: 4_096 * mebibyte }
+
+/** The default size of a slot on a small disk. */
+export function leastSlotBytes(rootBytes: number): number {
+  return Math.max(slotBytesMin, 2 * rootBytes)
+}
 
 /** An additional partition that the configuration asks for. */
 export interface ExtraPartition {
@@ -64,7 +71,19 @@ export function planPartitions(
   image: { readonly rootBytes: number; readonly entryBytes: number },
   requested: RequestedPartitions,
 ): PartitionPlan {
-  const slotBytes = align(requested.slotBytes ?? Math.max(slotBytesMin, 2 * image.rootBytes))
+  const least = leastSlotBytes(image.rootBytes)
+  const unclaimed = disk.sizeBytes - requested.extra.reduce((sum, { bytes }) => sum + bytes, 0)
+  const roomy = Math.max(least, Math.min(roomySlot.bytesMax, unclaimed * roomySlot.share))
+  const plan = layOut(disk, image, requested, align(requested.slotBytes ?? roomy))
+  return plan.ok ? plan : layOut(disk, image, requested, align(requested.slotBytes ?? least))
+}
+
+function layOut(
+  disk: DiskGeometry,
+  image: { readonly rootBytes: number; readonly entryBytes: number },
+  requested: RequestedPartitions,
+  slotBytes: number,
+): PartitionPlan {
   const recoveryBytes = align(requested.recoveryBytes ?? slotBytes)
   const espBytes = align(requested.espBytes ?? espBytesDefault)
   const { first, last } = usableSectors(disk)

@@ -55,7 +55,8 @@ describe('where the configuration comes from', () => {
     machine.programs.set('mount -o ro', ([, , , , target]) => {
       mkdirSync(target!, { recursive: true })
       machine.file('/run/muster/cidata/user-data', '#cloud-config\nhostname: from-volume\n')
-      machine.file('/run/muster/cidata/meta-data', 'instance-id: 1\n')
+      machine.file('/run/muster/cidata/meta-data', 'local-hostname: from-meta-data\n')
+      machine.file('/run/muster/cidata/vendor-data', 'hostname: from-vendor\n')
     })
     machine.file('/proc/cmdline', `quiet muster.config=${base64('muster: {zone: line}\n')} panic=5\n`)
     await applyEarly(machine)
@@ -63,14 +64,13 @@ describe('where the configuration comes from', () => {
     expect(readdirSync(join(machine.root, 'etc/muster'))).toEqual([
       '10_image_00.yaml',
       '20_medium.yaml',
+      '45_machine.yaml',
       '50_cidata.yaml',
       '60_command-line.yaml',
     ])
     expect(machine.mode('/etc/muster/20_medium.yaml')).toBe(0o600)
     expect(machine.ran.map(([program]) => program)).toContain('umount')
-    expect(warnings()).toEqual([
-      'configuration: meta-data on the volume cidata is ignored: only user-data is read',
-    ])
+    expect(warnings()).toEqual(['configuration: vendor-data on the volume cidata is ignored'])
   })
 
   it('an installed system: its own partition, and neither medium nor volume', async () => {

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { nativePackages } from '../../../src/os/image/native-packages.ts'
 import { defaultRecipe, packagesOf } from '../../../src/os/image/packages.ts'
+import { missingTools } from '../../../src/os/image/distributions/debian-tools.ts'
 import { checkContract, describeViolations } from '../../../src/os/image/root/contract.ts'
 import { muster } from '../../cli/fake-agent.ts'
 import { elfHeader, rootOf, tinyRoot } from '../../support/tiny-root.ts'
@@ -20,9 +21,9 @@ it('an arm64 root has its own kernel and boot loader, and no microcode', () => {
   const packages = packagesOf({ ...defaultRecipe, architecture: 'aarch64' })
   expect(packages.filter((name) => /linux-image|microcode/.test(name))).toEqual(['linux-image-arm64'])
   expect(describeViolations(checkContract(rootOf(tinyRoot), 'aarch64'))).toEqual([
-    expect.stringContaining('linuxaa64.efi.stub'),
-    expect.stringContaining('systemd-bootaa64.efi'),
+    expect.stringContaining('not an EFI program for arm64 (package linux-image-arm64)'),
   ])
+  expect(missingTools(rootOf(tinyRoot), 'aarch64')[0]?.programs).toBe('systemd-stub systemd-boot')
 })
 
 it('a root or a k3s for another architecture is refused', async () => {

@@ -1,99 +1,68 @@
-// Proves that everything that a root lacks is named with its package, and that the manual has the same contract.
+// Proves that real programs of this machine run in a root that has none of their libraries.
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
-import { linkageOf, withoutSymbols } from '../../../src/os/image/elf.ts'
+import { dirname, join } from 'node:path'
+import { afterAll, expect, it } from 'vitest'
 import {
-  checkContract,
-  describeViolations,
-  requiredFiles,
-  requiredLibraries,
-  requiredModules,
-  requiredPrograms,
-} from '../../../src/os/image/root/contract.ts'
+  addTools,
+  busyboxOf,
+  missingTools,
+  namesOf,
+  tools,
+} from '../../../src/os/image/distributions/debian-tools.ts'
+import { linkageOf, withoutSymbols } from '../../../src/os/image/elf.ts'
 import type { NewEntry } from '../../../src/system/tar.ts'
-import { elfHeader, file, rootOf, symlink, tinyModules, tinyRoot } from '../../support/tiny-root.ts'
+import { file, rootOf, tinyRoot } from '../../support/tiny-root.ts'
+import { findProgram } from '../../support/tools.ts'
 
-const check = (without: RegExp, ...more: readonly NewEntry[]): readonly string[] =>
-  describeViolations(checkContract(rootOf([...tinyRoot.filter(({ path }) => !without.test(path)), ...more])))
-const nothing = /^$/
+const shell = readFileSync('/bin/sh')
+const directory = mkdtempSync(join(tmpdir(), 'muster-elf-'))
+afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-it('a root with everything keeps the contract', () => {
-  expect(check(nothing)).toEqual([])
-})
+function withLibraries(name: string): NewEntry[] {
+  const path = findProgram(name)!
+  const libraries = execFileSync('ldd', [path], { encoding: 'utf8' }).match(/\/\S+/g)!
+  return [
+    file(`usr/bin/${name}`, readFileSync(path), 0o755),
+    ...libraries.map((each) => file(each.slice(1), readFileSync(each))),
+  ]
+}
 
-it.each([
-  ['ID=debian', ['linux-image-amd64', 'iproute2', 'systemd-boot-efi']],
-  ['ID=ubuntu\nID_LIKE=debian', ['linux-image-generic', 'iproute2', 'systemd-boot-efi']],
-  ['ID="rocky"\nID_LIKE="rhel fedora"', ['kernel', 'iproute', 'systemd-boot-unsigned']],
-])('names all that is missing, with the packages of %j', (release, [kernel, ip, stub]) => {
-  expect(check(/(vmlinuz|\/ip|mcopy|mmd|stub)$/, file('usr/lib/os-release', release))).toEqual([
-    `no kernel in /usr/lib/modules/VERSION/vmlinuz or /boot/vmlinuz-VERSION (package ${kernel})`,
-    'no mcopy, mmd (package mtools)',
-    `no ip (package ${ip})`,
-    `no /usr/lib/systemd/boot/efi/linuxx64.efi.stub (package ${stub})`,
+it('neither a dynamic busybox nor a dmsetup without its libraries counts', () => {
+  const root = rootOf([
+    ...tinyRoot,
+    file('usr/bin/busybox', shell, 0o755),
+    file('usr/bin/dmsetup', shell, 0o755),
   ])
+  expect(namesOf(missingTools(root, 'x86_64'))).toMatch(/^busybox, dmsetup, /)
+  expect([busyboxOf(root), linkageOf(shell.subarray(0, 100))]).toEqual([undefined, undefined])
 })
 
-it.each([
-  [
-    'more than one kernel (6.1.0, 6.12.0)',
-    nothing,
-    [file('usr/lib/modules/6.1.0/modules.dep'), file('boot/vmlinuz-6.1.0')],
-  ],
-  ['run `depmod 6.12.0`', /modules\.dep$/, []],
-  [
-    'the kernel has no module dm_verity, efivarfs',
-    /builtin$/,
-    [file(`${tinyModules}/modules.dep`, 'kernel/dm-verity.ko.xz:\n')],
-  ],
-  ['/sbin is not a link to /usr/sbin', /^sbin$/, [file('sbin/init')]],
-  ['no nft', nothing, [file('usr/bin/nft', elfHeader(), 0o644)]],
-  ['no sh', nothing, [symlink('usr/bin/sh', '/bin/dash')]],
-  ['is not an EFI program', nothing, [file('usr/lib/systemd/boot/efi/systemd-bootx64.efi', 'text')]],
-  ['busybox was built without awk', nothing, [file('usr/bin/busybox', elfHeader(), 0o755)]],
-])('finds: %s', (text, without, more) => {
-  expect(check(without, ...more)).toEqual([expect.stringContaining(text)])
-})
-
-describe.skipIf(process.arch !== 'x64')('with a program of this machine', () => {
-  const program = readFileSync('/bin/sh')
-  const directory = mkdtempSync(join(tmpdir(), 'muster-elf-'))
-  afterAll(() => rmSync(directory, { recursive: true, force: true }))
-
-  it('takes no library from this machine, and no dynamic busybox', () => {
-    expect(
-      check(nothing, file('usr/bin/busybox', program, 0o755), file('usr/bin/dmsetup', program, 0o755)),
-    ).toEqual([
-      'busybox is not a static program (package busybox-static)',
-      expect.stringMatching(/^no ld-linux-x86-64\.so\.2.*, which dmsetup needs/),
-    ])
-    expect(linkageOf(program.subarray(0, 100))).toBeUndefined()
-  })
-
-  it('a program still runs without its symbols', () => {
-    const smaller = withoutSymbols(program)
-    expect(smaller.length).toBeLessThan(program.length)
-    writeFileSync(join(directory, 'sh'), smaller, { mode: 0o755 })
-    expect(execFileSync(join(directory, 'sh'), ['-c', 'echo runs'], { encoding: 'utf8' })).toBe('runs\n')
-  })
-})
-
-it('the manual lists every requirement in one row with its packages', () => {
-  const page = readFileSync(new URL('../../../docs/reference/root-contract.md', import.meta.url), 'utf8')
-  for (const [names, debian, fedora = debian] of [
-    ...requiredPrograms,
-    ...requiredFiles('x86_64'),
-    ...requiredLibraries,
-  ]) {
-    for (const name of names.replace(/.*\//, '').split(' ')) {
-      const row = page
-        .split('\n')
-        .find((line) => line.endsWith(`| ${debian} | ${fedora} |`) && line.includes(`${name}\``))
-      expect(row, name).toBeDefined()
-    }
+it('programs that muster brings format and fill a file system, with nothing but a shell around them', () => {
+  const converter = 'usr/lib/x86_64-linux-gnu/gconv/IBM850.so'
+  const wanted = tools.filter((tool) => ['dosfstools', 'mtools', 'e2fsprogs'].includes(tool.package))
+  const programs = namesOf(wanted).split(', ').flatMap(withLibraries)
+  const root = rootOf([file('bin/sh', readFileSync(findProgram('busybox')!), 0o755)])
+  addTools(
+    root,
+    rootOf([...tinyRoot, ...programs, file(converter, readFileSync(`/${converter}`))]),
+    wanted,
+    'x86_64',
+  )
+  for (const [path, { kind, mode }] of root.walk()) {
+    mkdirSync(dirname(join(directory, 'root', path)), { recursive: true })
+    if (kind === 'file') writeFileSync(join(directory, 'root', path), root.read(path)!, { mode })
   }
-  for (const name of requiredModules) expect(page).toContain(`\`${name}\``)
+  const script =
+    '/sbin/mkfs.vfat -C fat 1024; echo text | mcopy -i fat - ::/a; /sbin/mke2fs -q -t ext4 ext 8M; e2fsck -p ext; mcopy -i fat ::/a -'
+  const words = [join(directory, 'root'), '/bin/sh', '-ec', script.replaceAll('/sbin', '/usr/sbin')]
+  expect(execFileSync('chroot', words, { encoding: 'utf8', stdio: 'pipe' })).toMatch(/text\n$/)
+})
+
+it('a program still runs without its symbols', () => {
+  const smaller = withoutSymbols(shell)
+  expect(smaller.length).toBeLessThan(shell.length)
+  writeFileSync(join(directory, 'sh'), smaller, { mode: 0o755 })
+  expect(execFileSync(join(directory, 'sh'), ['-c', 'echo runs'], { encoding: 'utf8' })).toBe('runs\n')
 })

@@ -127,7 +127,7 @@ it('is done by the next boot, before the data are mounted, and only when it was 
     /^case \$mode in\n(?: {2}.*\n)*? {2}installed\)\n[^]*?^esac$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
   const stubs = `mount_ext4() { echo "$1"; }
 mount_persistent() { echo muster-persistent; }
-bind() { :; }; put_machine_id() { :; }; warn() { echo "$*"; }; cat() { :; }
+bind() { :; }; refuse_clone() { :; }; put_machine_id() { :; }; warn() { echo "$*"; }; cat() { :; }
 erase() { echo erase; exit; }`
   const boot = (): readonly string[] =>
     execFileSync('sh', ['-c', `${stubs}\nmode=installed top=${top}\n${steps}`], { encoding: 'utf8' })

@@ -1,7 +1,15 @@
 // Proves that an initrd is made from the kernel's own lists, that its bytes depend only on its content, and that its
 // script is valid shell.
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
@@ -201,6 +209,19 @@ describe('distrust', () => {
     expect(readdirSync(entries).toSorted()).toEqual(names.with(1, distrustedEntryName('muster_2')).toSorted())
     // Those that are counted, and those of other images, stay as they are.
     for (const image of ['2', '3', '4']) expect(run(image)).toBe('')
+  })
+
+  it('needs no program of the image, whichever its shell would prefer', () => {
+    mkdirSync(join(directory, 'rescue'))
+    const [, applets = ''] = /for applet in (.*); do ln/.exec(
+      readFileSync('src/os/image/initrd/init.sh', 'utf8'),
+    )!
+    for (const applet of applets.split(' ')) symlinkSync('/bin/busybox', join(directory, 'rescue', applet))
+    writeFileSync(join(directory, 'distrust.sh'), script)
+    run('4')
+    writeFileSync(join(directory, 'cmdline'), `muster.root=${idOf('2')}\n`)
+    execFileSync('/bin/dash', [join(directory, 'distrust.sh'), directory], { env: { PATH: '/unreadable' } })
+    expect(readdirSync(entries)).toContain(distrustedEntryName('muster_2'))
   })
 
   it('counts it where the health check could not be carried out, and not where it was', () => {

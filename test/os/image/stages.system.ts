@@ -22,15 +22,10 @@ import { efiFiles } from '../../../src/os/image/root/boot-parts.ts'
 import { wholeFile } from '../../../src/os/image/root/content.ts'
 import { applyLayer } from '../../../src/os/image/root/layer.ts'
 import { Root } from '../../../src/os/image/root/root.ts'
+import { isOwnParameter } from '../../../src/os/image/kernel-arguments.ts'
 import { makeEsp, makeIso } from '../../../src/os/image/stages/iso.ts'
 import { makeSquashfs } from '../../../src/os/image/stages/root.ts'
-import {
-  checkCommandLine,
-  commandLineOf,
-  entryRelease,
-  isOwnParameter,
-  makeUki,
-} from '../../../src/os/image/stages/uki.ts'
+import { checkCommandLine, commandLineOf, entryRelease, makeUki } from '../../../src/os/image/stages/uki.ts'
 import { k3sVersionOf, readUki, ukiHeadBytes } from '../../../src/os/model/uki.ts'
 import { addVerity, asUuid } from '../../../src/os/image/stages/verity.ts'
 import { type NewEntry, tarBytes, tarEnd } from '../../../src/system/tar.ts'

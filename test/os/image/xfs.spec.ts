@@ -5,7 +5,7 @@ import { missingForXfsIn } from '../../../src/os/image/root/contract.ts'
 import { initrdModules } from '../../../src/os/image/stages/modules.ts'
 import { file, rootOf, tinyModules, tinyRoot } from '../../support/tiny-root.ts'
 
-const programs = ['losetup', 'mkfs.xfs', 'xfs_repair'].map((name) => file(`usr/sbin/${name}`, '', 0o755))
+const programs = ['mkfs.xfs', 'xfs_repair'].map((name) => file(`usr/sbin/${name}`, '', 0o755))
 const modulesDep = 'kernel/xfs.ko.xz:\n'
 const driver = [file(`${tinyModules}/kernel/xfs.ko.xz`), file(`${tinyModules}/modules.dep`, modulesDep)]
 
@@ -14,7 +14,7 @@ it.each([
   ['5.15.0-1-generic', [...programs, ...driver], []],
   ['5.10.0', [...programs, ...driver], ['Linux 5.15 or later']],
   ['6.12.0', programs, ['the kernel module xfs']],
-  ['6.12.0', driver, ['losetup', 'mkfs.xfs', 'xfs_repair']],
+  ['6.12.0', driver, ['mkfs.xfs', 'xfs_repair']],
 ])('names what a root lacks for XFS: %s, case %$', (release, more, missing) => {
   const entries = [...tinyRoot, ...more].map((one) => ({ ...one, path: one.path.replace('6.12.0', release) }))
   expect(missingForXfsIn(rootOf(entries))).toEqual(missing)

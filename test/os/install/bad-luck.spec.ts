@@ -93,7 +93,7 @@ describe('an image', () => {
 
   it('whose hash tree is not the one of its id is refused, though it is signed', async () => {
     const root = Buffer.from(two.root)
-    root[(two.manifest.blocks + 1) * 4_096] ^= 1
+    root[(two.manifest.blocks + 1) * 4_096]! ^= 1
     const files = { ...two.manifest.files, 'root.img': { bytes: root.length, sha256: sha256(root) } }
     const faulty = withManifest({
       ...two,

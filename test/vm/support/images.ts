@@ -86,6 +86,12 @@ const variants = {
   /** With an access point. */
   wifi: { version: '1.0.0', tree: {}, more: ['--wifi', '--packages', 'hostapd'] },
   signed: { version: '2.0.0', tree: {}, keys: 'owner' },
+  drivers: {
+    version: '2.0.0',
+    tree: {},
+    keys: 'owner',
+    more: ['--with', 'gpu-intel,gpu-amd,nvidia,iscsi,nfs,zfs'],
+  },
   'signed-next': { version: '2.1.0', tree: {}, keys: 'next' },
   'signed-panics': { version: '2.2.0', tree: { 'usr/lib/systemd/systemd': script('exit 1') }, keys: 'next' },
   'signed-by-stranger': { version: '2.3.0', tree: {}, keys: 'stranger' },

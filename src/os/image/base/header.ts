@@ -17,12 +17,19 @@ const format = `${baseMark}1`
 /** Stands for the owner's key on each kernel command line, and is as long as `keyText` of any Ed25519 key. */
 export const blankKey = `${kernelParameters.key}=${'_'.repeat(60)}`
 
+/** The owner's kernel arguments take the place of spaces before `blankKey`, as many as the command line has room for. */
+export const argumentBytesMax = 1_024
+export const blankArguments = (bytes: number): string => ' '.repeat(bytes)
+
 export interface BaseFacts {
   readonly version: string
   readonly architecture: Architecture
   /** Its version of k3s; empty if it has none. */
   readonly k3s: string
   readonly wifi: boolean
+  /** Both are missing in a base of 0.4.0. */
+  readonly extensions?: readonly string[]
+  readonly argumentBytes?: number
   /** Size and hash of the ISO. */
   readonly bytes: number
   readonly sha256: string

@@ -1,7 +1,8 @@
-import { hash } from 'node:crypto'
+import { createHash, hash } from 'node:crypto'
+import { readSync } from 'node:fs'
 import { readAt } from '../../../system/read-at.ts'
 import { imageFiles, kernelParameters } from '../../model/layout.ts'
-import type { ImageManifest } from '../../model/manifest.ts'
+import type { FileDigest, ImageManifest } from '../../model/manifest.ts'
 import { writeAll } from '../inject.ts'
 import { fileOf, type InstallMedia } from '../media.ts'
 import { unusable } from './header.ts'
@@ -16,14 +17,17 @@ const sectorBytes = 2_048
 /** In dm-verity's superblock, which lies between the data and the tree. */
 const saltOffset = 88
 
-/** Rewrites the root's hash tree, and the file by which the live system finds its media. */
+/**
+ * Rewrites the root's hash tree, and the file by which the live system finds its media.
+ * @param difference what tells this image from others with the same root
+ */
 export function saltAgain(
   media: InstallMedia,
   fd: number,
   { blocks, salt: before }: ImageManifest,
-  version: string,
+  difference: string,
 ): Pick<ImageManifest, 'imageId' | 'salt'> {
-  const salt = hash('sha256', `${before} ${version}`, 'buffer')
+  const salt = hash('sha256', `${before} ${difference}`, 'buffer')
   const { offset } = fileOf(media, imageFiles.root)
   const salted = Buffer.concat([salt], salt.length + blockBytes)
   const hashesOf = (data: Uint8Array): Buffer[] =>
@@ -56,16 +60,20 @@ export function withVersion(source: string, text: string, from: ImageManifest, t
   return text
     .replaceAll(`${root}=${from.imageId}`, `${root}=${to.imageId}`)
     .replaceAll(`${salt}=${from.salt}`, `${salt}=${to.salt}`)
-    .replaceAll(/IMAGE_VERSION=(.*)\nVERSION_ID=.*\nPRETTY_NAME="(.*) \S+"\n/g, (lines, version, title) => {
-      if (version !== from.version) return lines
-      const choices = [`${title} ${to.version}`, title].map(
-        (name) => `IMAGE_VERSION=${to.version}\nPRETTY_NAME="${name}"\n`,
-      )
-      const fitting = choices.find(({ length }) => length <= lines.length)
-      if (fitting === undefined)
-        throw unusable(source, `it has no room for a version as long as ${to.version}`)
-      return fitting.padEnd(lines.length, '\n')
-    })
+    .replaceAll(
+      /IMAGE_VERSION=(.*)\n(?:VERSION_ID=.*\n)?PRETTY_NAME="(.*)"\n+/g,
+      (lines, version, name: string) => {
+        if (version !== from.version) return lines
+        const title = name.replace(` ${from.version}`, '')
+        const choices = [`${title} ${to.version}`, title].map(
+          (each) => `IMAGE_VERSION=${to.version}\nPRETTY_NAME="${each}"\n`,
+        )
+        const fitting = choices.find(({ length }) => length <= lines.length)
+        if (fitting === undefined)
+          throw unusable(source, `it has no room for a version as long as ${to.version}`)
+        return fitting.padEnd(lines.length, '\n')
+      },
+    )
 }
 
 /** The manifest stays within its sector. The ISO has one directory as a disc, and another as a partition. */
@@ -85,4 +93,13 @@ export function resizeManifest(source: string, media: InstallMedia, fd: number, 
   for (let at = 0; (at = directories.indexOf(bothOrders(before), at + 1)) !== -1;)
     if (/^manifest\.j/i.test(directories.toString('latin1', at + 23, at + 33)))
       writeAll(fd, bothOrders(bytes), at)
+}
+
+export function digestOf(fd: number, { offset, bytes }: ReturnType<typeof fileOf>): FileDigest {
+  const [digest, buffer] = [createHash('sha256'), Buffer.alloc(2 ** 18)]
+  for (let done = 0; done < bytes; done += buffer.length) {
+    const count = readSync(fd, buffer, 0, Math.min(buffer.length, bytes - done), offset + done)
+    digest.update(buffer.subarray(0, count))
+  }
+  return { bytes, sha256: digest.digest('hex') }
 }

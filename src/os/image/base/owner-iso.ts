@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto'
-import { readSync } from 'node:fs'
 import { type FileHandle, open, rm } from 'node:fs/promises'
 import { replaceFile } from '../../../system/files.ts'
 import { readAt } from '../../../system/read-at.ts'
@@ -11,8 +10,8 @@ import { editRecipes, recipesSection } from '../../netboot/entry-recipes.ts'
 import { writeAll } from '../inject.ts'
 import { fileOf, type InstallMedia, openMedia, paddedConfig } from '../media.ts'
 import { signBytes, type SigningKey } from '../signing.ts'
-import { blankKey, keyText, unusable } from './header.ts'
-import { resizeManifest, saltAgain, withVersion } from './other-version.ts'
+import { blankArguments, blankKey, keyText, unusable } from './header.ts'
+import { digestOf, resizeManifest, saltAgain, withVersion } from './other-version.ts'
 import type { OpenBase } from './read-base.ts'
 
 export interface Owner {
@@ -21,6 +20,8 @@ export interface Owner {
   readonly config: string
   /** By default, that of the base. */
   readonly version?: string
+  /** The caller has checked that they fit. */
+  readonly kernelArguments?: string
   /** May refuse the verified ISO, before that replaces the previous one. */
   readonly check: (iso: string) => Promise<void>
   readonly signal: AbortSignal
@@ -87,22 +88,28 @@ async function copyVerified(base: OpenBase, file: FileHandle, { signal, onProgre
 /** An entry's os-release and command line lie within so many bytes before its blank. */
 const textsBytes = 16_384
 
-/** Puts the owner's public key and version into every boot entry. Returns the manifest with their new digests. */
+/** Puts the owner's public key, version and kernel arguments into every boot entry. Returns the manifest with their new digests. */
 function fillEntries(
   { name, header }: OpenBase,
   media: InstallMedia,
   fd: number,
-  { key, version = header.version }: Owner,
+  { key, version = header.version, kernelArguments = '' }: Owner,
 ): ImageManifest {
   const parsed = parseManifest(media.read(imageFiles.manifest))
   const sections = readSections(media.read(imageFiles.installed, ukiHeadBytes))
   const section = sections?.find((each) => each.name === recipesSection)
   if (!parsed.ok || section === undefined) throw unusable(name, 'its ISO needs another version of muster')
-  const argument = `${kernelParameters.key}=${keyText(key.privateKey)}`
+  const room = header.argumentBytes ?? 0
+  // The edits work on bytes.
+  const own = Buffer.from(kernelArguments).toString('latin1').padEnd(room)
+  const filled = `${own}${kernelParameters.key}=${keyText(key.privateKey)}`
   const before = parsed.manifest
   const after =
-    version === before.version ? before : { ...before, version, ...saltAgain(media, fd, before, version) }
-  const edit = (text: string): string => withVersion(name, text, before, after).replace(blankKey, argument)
+    version === before.version && kernelArguments === ''
+      ? before
+      : { ...before, version, ...saltAgain(media, fd, before, `${version} ${kernelArguments}`.trim()) }
+  const edit = (text: string): string =>
+    withVersion(name, text, before, after).replace(blankArguments(room) + blankKey, () => filled)
   for (const blank of header.blanks) {
     const start = Math.max(0, blank - textsBytes)
     const text = Buffer.from(readAt(fd, start, blank + blankKey.length - start)!).toString('latin1')
@@ -118,13 +125,4 @@ function fillEntries(
   const changed = { [imageFiles.recovery]: recovery, [imageFiles.installed]: digest(imageFiles.installed) }
   const root = after === before ? {} : { [imageFiles.root]: digest(imageFiles.root) }
   return { ...after, files: { ...before.files, ...changed, ...root } }
-}
-
-function digestOf(fd: number, { offset, bytes }: ReturnType<typeof fileOf>): FileDigest {
-  const [hash, buffer] = [createHash('sha256'), Buffer.alloc(2 ** 18)]
-  for (let done = 0; done < bytes; done += buffer.length) {
-    const count = readSync(fd, buffer, 0, Math.min(buffer.length, bytes - done), offset + done)
-    hash.update(buffer.subarray(0, count))
-  }
-  return { bytes, sha256: hash.digest('hex') }
 }

@@ -1,25 +1,35 @@
-import { createReadStream, createWriteStream, readFileSync, renameSync, rmSync } from 'node:fs'
+import { createReadStream, createWriteStream, renameSync, rmSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { MusterError } from '../../../errors/index.ts'
+import { MusterError, usage } from '../../../errors/index.ts'
 import { sha256 } from '../../../system/sha256.ts'
-import { card, cardPartitions } from '../../model/card.ts'
+import { appsOffset, card, cardPartitions } from '../../model/card.ts'
 import { freshEntryName } from '../../model/entry-name.ts'
 import { encodeGpt } from '../../model/gpt.ts'
 import { espLabel, espPaths, imageFiles, loaderPaths } from '../../model/layout.ts'
 import { loaderConfig } from '../../model/loader-settings.ts'
 import type { ImageManifest } from '../../model/manifest.ts'
 import { asGptPartitions, edgeBytes, type PlannedPartition } from '../../model/partitions.ts'
+import { biosNotice } from '../bios-notice.ts'
+import { fileOf, openMedia } from '../media.ts'
 import { runProgram } from '../run.ts'
 
+/** A part of a file. */
+export interface Extent {
+  readonly path: string
+  readonly offset: number
+  readonly bytes: number
+}
+
 export interface CardContent {
-  /** The directory of a built image. */
+  /** The directory of a built image, or an ISO. */
   readonly image: string
   readonly manifest: ImageManifest
-  /** What the board needs on its ESP, by name. */
-  readonly firmware: ReadonlyMap<string, Buffer>
+  /** What the board needs on its ESP, by name. Missing for a template, whose firmware is the hypervisor's. */
+  readonly firmware?: ReadonlyMap<string, Buffer>
+  readonly apps?: Extent | undefined
   readonly config: string | undefined
   readonly epochSeconds: number
 }
@@ -31,36 +41,55 @@ const readme = [
   '',
 ].join('\r\n')
 
+/** A hypervisor can enlarge a disk, but not shrink it. */
+const templateBytesMin = 16 * 2 ** 30
+
 type Files = readonly (readonly [path: string, content: Buffer | string])[]
 
 /** Writes a card image as a sparse file. The same content gives the same bytes. Throws ERR_IMAGE_CONTENT, ERR_IMAGE_COMMAND. */
 export async function writeCard(output: string, content: CardContent): Promise<void> {
-  const { image, manifest, firmware, config, epochSeconds } = content
+  const { image, manifest, firmware, apps, config, epochSeconds } = content
   const partitions = cardPartitions(manifest)
   if (partitions === undefined)
     throw new MusterError('ERR_IMAGE_CONTENT', { detail: 'its kernel and initrd are too large for a card' })
   const [esp, slot, setup] = partitions
-  const read = (name: string): Buffer => readFileSync(join(image, name))
+  const media = openMedia(image)
+  const { read } = media
+  const room = slot.bytes - setup.bytes - 2 * edgeBytes
+  if (apps !== undefined && apps.bytes > room)
+    throw usage(
+      `a disk has room for ${Math.floor(room / 2 ** 20)} MiB of applications: leave out --app, and use \`muster app apply\``,
+    )
+  const [fallback, listed] = loaderPaths(manifest.architecture)
   const unfinished = `${output}.part`
   rmSync(unfinished, { force: true })
   try {
     await using file = await open(unfinished, 'w', config === undefined ? 0o644 : 0o600)
     const geometry = { sizeBytes: setup.offset + setup.bytes + edgeBytes, sectorBytes: card.sectorBytes }
-    await file.truncate(geometry.sizeBytes)
+    await file.truncate(firmware ? geometry.sizeBytes : Math.max(templateBytesMin, 10 * slot.bytes))
     await writeFat(unfinished, esp, ['-F', '32', '-s', '8', '-n', espLabel], epochSeconds, [
-      ...firmware,
-      // Not at the fallback path: U-Boot would start it from there, and skip its script.
-      [loaderPaths(manifest.architecture)[1], read(imageFiles.loader)],
+      // A board has no loader at the fallback path: U-Boot would start it from there, and skip its script.
+      ...(firmware ?? [[fallback, read(imageFiles.loader)] as const]),
+      [listed, read(imageFiles.loader)],
       [espPaths.loaderConfig, loaderConfig],
       [espPaths.recovery, read(imageFiles.recovery)],
       [`${espPaths.entries}/${freshEntryName(manifest.version)}`, read(imageFiles.installed)],
     ])
-    await pipeline(
-      createReadStream(join(image, imageFiles.root)),
-      createWriteStream(unfinished, { flags: 'r+', start: slot.offset }),
+    const copy = ({ path, offset, bytes }: Extent, start: number): Promise<void> =>
+      pipeline(
+        createReadStream(path, { start: offset, end: offset + bytes - 1 }),
+        createWriteStream(unfinished, { flags: 'r+', start }),
+      )
+    await copy(
+      {
+        ...fileOf(media, imageFiles.root),
+        path: media.form === 'iso' ? image : join(image, imageFiles.root),
+      },
+      slot.offset,
     )
+    if (apps !== undefined) await copy(apps, appsOffset(setup))
     await writeFat(unfinished, setup, ['-F', '16', '-s', '4', '-n', 'MUSTER'], epochSeconds, [
-      ['README.txt', readme],
+      firmware ? ['README.txt', readme] : [card.templateFile, String(apps?.bytes ?? 0)],
       ...[imageFiles.manifest, imageFiles.signature].map(
         (name) => [`${imageFiles.directory}/${name}`, read(name)] as const,
       ),
@@ -73,6 +102,7 @@ export async function writeCard(output: string, content: CardContent): Promise<v
     )
     for (const { offset, bytes } of Object.values({ ...table }))
       await file.write(bytes, 0, bytes.byteLength, offset)
+    if (firmware === undefined) await file.write(biosNotice, 0, biosNotice.length, 0)
     renameSync(unfinished, output)
   } finally {
     rmSync(unfinished, { force: true })

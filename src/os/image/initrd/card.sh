@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154 # init.sh includes this file, and sets the variables.
-# Boards that boot with U-Boot, and the first boot of a card image. docs/guides/arm64.md describes both.
+# Boards that boot with U-Boot, and the first boot of a card image or a template. See docs/guides/arm64.md and virtual-machines.md.
 
 # Whether the firmware is U-Boot, and the loader has not counted this boot.
 is_uncounted() {
@@ -29,14 +29,46 @@ count_boot() {
 
 is_new_card() { partition_of "$disk" muster-setup >/dev/null && ! partition_of "$disk" muster-config >/dev/null; }
 
+# The loader has counted this boot as a try of the image. Without tries, it would choose a recovery that is not there yet.
+restore_tries() {
+  mkdir -p /run/efi
+  mount -t vfat -o nosuid,nodev,noexec,sync "/dev/$(partition_of "$disk" muster-esp)" /run/efi || return 0
+  for entry in /run/efi/EFI/Linux/muster_*+?-?.efi; do [ ! -e "$entry" ] || mv "$entry" "${entry%+*}+3.efi"; done
+  umount /run/efi
+}
+
+# Names the hypervisor's volume as udev would. Its drive may be on a slower bus than the disk.
+link_seed() {
+  sleep 2
+  load_drivers
+  mkdir -p /dev/disk/by-label
+  for label in cidata CIDATA config-2 CONFIG-2; do
+    seed=$(chroot "$top" /sbin/blkid -c /dev/null -l -o device -t LABEL=$label) && ln -s "$seed" /dev/disk/by-label/$label
+  done
+}
+
+# A copy of a disk has the machine id, the host key and the addresses of the original.
+refuse_clone() {
+  own=$(cat "$top/config/machine-uuid" 2>/dev/null) && here=$(cat /sys/class/dmi/id/product_uuid 2>/dev/null) || return 0
+  [ "$own" != "$here" ] || return 0
+  umount "$top/config"
+  while :; do
+    warn "this disk was cloned after its first boot, and would give two machines one identity (ERR_CLONED_DISK)"
+    warn "clone a template that has never booted; if you have only moved this machine, give it back the SMBIOS UUID $own"
+    sleep 600
+  done
+}
+
 # Creates the other partitions, and reboots. A board often has no screen, so an error is also written to the card.
 set_up_card() {
+  restore_tries
   setup=/dev/$(partition_of "$disk" muster-setup)
   mkdir -p /run/setup
   mount -t vfat -o ro,umask=0077 "$setup" /run/setup || fail "the partition MUSTER is damaged: write the image to the card again"
   cp -r /run/setup "$top/MUSTER"
   umount /run/setup
   mount --bind /sys "$top/sys"
+  [ ! -e "$top/MUSTER/template" ] || link_seed
   # mke2fs refuses a disk that is in use, and slot a is.
   loop=$(chroot "$top" /sbin/losetup --find --show --direct-io=on "/dev/$disk") || fail "/dev/$disk cannot be opened"
   tell "first boot: setting up /dev/$disk"
@@ -50,5 +82,7 @@ set_up_card() {
     reboot -f
   fi
   mount -t vfat "$setup" /run/setup && cp /run/card.log /run/setup/error.txt && umount /run/setup
-  while warn "/dev/$disk was not set up: switch off, and read error.txt on its partition MUSTER"; do sleep 600; done
+  advice="switch off, and read error.txt on its partition MUSTER"
+  [ ! -e "$top/MUSTER/template" ] || advice="correct the error above, and restart the machine"
+  while warn "/dev/$disk was not set up: $advice"; do sleep 600; done
 }

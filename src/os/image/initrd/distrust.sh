@@ -11,6 +11,9 @@
 # systemd sets this in muster-health.service. After a success there is nothing to do.
 [ "$SERVICE_RESULT" != success ] || exit 0
 
+# Not every busybox prefers its own applets to the programs of the image.
+PATH=${0%/*}/rescue:$PATH
+
 # shellcheck disable=SC2013 # The command line is a list of words.
 for word in $(cat /proc/cmdline); do
   case $word in muster.root=*) root=${word#*=} ;; esac

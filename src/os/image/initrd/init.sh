@@ -367,6 +367,7 @@ case $mode in
       fail "/config cannot be mounted, and without it this machine has no identity"
     fi
     ! grep -q '"level":"erase"' $top/config/reset.json 2>/dev/null || erase
+    refuse_clone
     put_machine_id
     mkdir -p -m 0700 $top/config/state
     bind $top/config/state /var/lib/muster
@@ -417,7 +418,11 @@ fi
 [ "$mode" != installed ] || cat $state/root/usr/lib/systemd/systemd $state/root/usr/lib/systemd/system/muster-health.service \
   $(ls $state/root/usr/lib*/systemd/libsystemd-*.so $state/root/usr/lib/*/systemd/libsystemd-*.so 2>/dev/null) >/dev/null || fail "the image cannot be read"
 # muster-health.service runs these if the image itself cannot be read.
-[ "$mode" != installed ] || cp /bin/busybox /etc/muster/distrust.sh $state/
+if [ "$mode" = installed ]; then
+  cp /bin/busybox /etc/muster/distrust.sh $state/
+  mkdir $state/rescue
+  for applet in cat grep head mv; do ln -s ../busybox $state/rescue/$applet; done
+fi
 [ "$mode" = installed ] || : >$state/live
 # The installer skips disks that need a driver which this initrd lacks: the installed system has the same initrd.
 [ "$mode" != live ] || find /lib/modules -name '*.ko' | sed 's/.*\///; s/\.ko$//; s/-/_/g' >$state/initrd-modules

@@ -7,6 +7,14 @@
 # A switch may block a port for a minute after its link comes up.
 waitSeconds=120
 
+# busybox cannot load modules in this format, so their devices have no drivers yet.
+if [ -e /bin/zstd ]; then
+  # shellcheck disable=SC2046 # Their paths have no spaces.
+  /bin/zstd -d -q --rm $(find /lib/modules -name '*.ko.zst') || fail "the network drivers cannot be decompressed"
+  known=
+  load_drivers
+fi
+
 cards() { for path in /sys/class/net/*; do [ ! -e "$path/device" ] || echo "${path##*/}"; done; }
 has_link() { [ "$(cat "/sys/class/net/$1/carrier" 2>/dev/null)" = 1 ]; }
 

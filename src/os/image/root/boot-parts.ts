@@ -25,9 +25,10 @@ export interface Kernel {
 export function kernelsOf(root: Root): readonly Kernel[] {
   return root.list('usr/lib/modules').flatMap((release) => {
     const modules = `usr/lib/modules/${release}`
-    const image = [`${modules}/vmlinuz`, `boot/vmlinuz-${release}`].find(
-      (path) => root.file(path) !== undefined,
-    )
+    // openSUSE calls its arm64 kernel Image.
+    const image = ['vmlinuz', 'Image']
+      .flatMap((name) => [`${modules}/${name}`, `boot/${name}-${release}`])
+      .find((path) => root.file(path) !== undefined)
     return image === undefined ? [] : [{ release, image, modules }]
   })
 }

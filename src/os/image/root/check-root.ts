@@ -1,12 +1,13 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { withHeartbeat } from '../progress.ts'
-import { distributionOf, kernelsOf } from './boot-parts.ts'
-import { checkContract, type Violation } from './contract.ts'
-import { warnOfBrokenModules } from './module-check.ts'
-import { openRoot } from './open-root.ts'
-import { type Architecture, architectures } from '../../../system/architectures.ts'
+import type { Architecture } from '../../../system/architectures.ts'
 import { scratchDirectory } from '../../../system/disposable.ts'
+import type { ExtensionName } from '../distributions/extensions.ts'
+import { withHeartbeat } from '../progress.ts'
+import { examineRoot } from '../provide-root.ts'
+import { distributionOf, kernelsOf } from './boot-parts.ts'
+import type { Violation } from './contract.ts'
+import { warnOfBrokenModules } from './module-check.ts'
 
 /** What `muster image check` finds. */
 export interface RootCheck {
@@ -15,6 +16,8 @@ export interface RootCheck {
   readonly distribution: string
   readonly kernels: readonly string[]
   readonly violations: readonly Violation[]
+  /** Programs that a build adds from Debian. */
+  readonly added: readonly string[]
 }
 
 /** Compares a root with the contract, without building an image. Throws as `openRoot` does. */
@@ -23,18 +26,19 @@ export async function checkRoot(
   say: (line: string) => void,
   signal?: AbortSignal,
   architecture: Architecture = 'x86_64',
+  extensions: readonly ExtensionName[] = [],
 ): Promise<RootCheck> {
   using work = scratchDirectory(join(tmpdir(), 'muster-check-'))
-  const root = await withHeartbeat('reading', say, () =>
-    openRoot(source, work.path, say, signal, architectures[architecture].name),
+  const { root, violations, missing } = await withHeartbeat('reading', say, () =>
+    examineRoot(source, work.path, { architecture, extensions, say, signal }),
   )
   await warnOfBrokenModules(root, work.path, say)
   const { id, version } = distributionOf(root)
-  const kernels = kernelsOf(root).map(({ release }) => release)
   return {
     source,
     distribution: `${id} ${version}`.trim(),
-    kernels,
-    violations: checkContract(root, architecture),
+    kernels: kernelsOf(root).map(({ release }) => release),
+    violations,
+    added: missing.flatMap(({ programs }) => programs.split(' ')),
   }
 }

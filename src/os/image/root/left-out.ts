@@ -5,7 +5,7 @@ const leftOut: readonly RegExp[] = [
   // k3s check-config and other programs read what the kernel was built with.
   /^boot\/(?!config-)./,
   /^(initrd\.img|vmlinuz)(\.old)?$/,
-  /^usr\/lib\/modules\/[^/]+\/(vmlinuz|initramfs\.img)$/,
+  /^usr\/lib\/modules\/[^/]+\/(vmlinuz|Image|initramfs\.img)$/,
   /^usr\/lib\/(systemd\/boot|firmware\/(intel|amd)-ucode)\/./,
   // Device trees, which the firmware provides.
   /^usr\/lib\/(linux-image-[^/]+|modules\/[^/]+\/dtb)\/./,
@@ -14,10 +14,12 @@ const leftOut: readonly RegExp[] = [
   /^(\.dockerenv|usr\/sbin\/policy-rc\.d)$/,
   /^etc\/(machine-id|hostname|resolv\.conf|\.resolv\.conf\..*|\.pwd\.lock)$/,
   /^etc\/ssh\/ssh_host_/,
+  // The keys with which DKMS and akmods have signed modules.
+  /^(var\/lib\/(dkms\/mok\.key|shim-signed\/mok\/MOK\.priv)|etc\/pki\/akmods\/private\/.+)$/,
   /^etc\/(iscsi\/initiatorname\.iscsi|nvme\/host(nqn|id))$/,
   /^etc\/(passwd|group|shadow|gshadow|subuid|subgid)-$/,
   // Mirrors, proxies and their passwords. A machine installs no packages.
-  /^etc\/(apt\/(sources\.list|auth\.conf|apt\.conf)|yum\.repos\.d\/.)/,
+  /^etc\/(apt\/(sources\.list|auth\.conf|apt\.conf)|yum\.repos\.d\/.|zypp\/(repos|credentials|services)\.d\/.)/,
   /^var\/(tmp|backups|cache\/(apt|debconf|ldconfig|dnf|libdnf5)|log\/(apt|journal))\/./,
   /^var\/lib\/apt\/./,
   /^var\/lib\/dpkg\/(info|triggers|updates|alternatives|parts)\/./,

@@ -20,9 +20,6 @@ export function undoPacking(root: Root, say: Say): void {
       'every user may write /etc/passwd: the files lost their permissions, as on a Windows drive. Unpack and pack them on a Linux file system',
     )
   for (const id of ['uid', 'gid'] as const) restoreOwner(root, id, say)
-  const sudo = root.file('usr/bin/sudo')
-  if (sudo !== undefined && (sudo.mode & 0o4000) === 0)
-    say('warning: /usr/bin/sudo has lost its setuid bit, and will not work: unpack and pack the root as root')
 }
 
 /** macOS packs the attributes of each file as a second file, which programs would read as configuration. */

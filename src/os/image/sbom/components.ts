@@ -30,14 +30,46 @@ function purlOf(
 
 /** The packages in the database of dpkg or rpm; none if a root has neither. Uses the directory `work`. */
 export async function rootComponents(root: Root, work: string): Promise<readonly Component[]> {
-  const { id, version } = distributionOf(root)
-  const distro = version === '' ? id : `${id}-${version}`
+  const [id, distro] = namesOf(root)
   const status = root.read('var/lib/dpkg/status')
-  if (status !== undefined) return debianComponents(status.toString(), id, distro)
-  const database = root.read('usr/lib/sysimage/rpm/rpmdb.sqlite') ?? root.read('var/lib/rpm/rpmdb.sqlite')
-  if (database === undefined) return []
-  writeFileSync(join(work, 'rpmdb.sqlite'), database)
-  return rpmComponents(join(work, 'rpmdb.sqlite'), id, distro)
+  // The packages whose modules a build has compiled are not installed.
+  const compiled = root.read('usr/share/muster/compiled') ?? ''
+  if (status !== undefined)
+    return debianComponents(`${status.toString()}\n\n${compiled.toString()}`, id, distro)
+  const database = (name: string): Buffer | undefined =>
+    root.read(`usr/lib/sysimage/rpm/${name}`) ?? root.read(`var/lib/rpm/${name}`)
+  const [sqlite, ndb] = [database('rpmdb.sqlite'), database('Packages.db')]
+  try {
+    const headers = sqlite ? await sqliteHeaders(sqlite, work) : ndb ? ndbHeaders(ndb) : []
+    return headers
+      .map((header) => rpmComponent(header, id, distro))
+      .filter(({ name }) => name !== 'gpg-pubkey')
+  } catch {
+    // It is damaged.
+    return []
+  }
+}
+
+/** The packages of a Debian root that have one of these files. */
+export function componentsWith(root: Root, paths: readonly string[]): readonly Component[] {
+  const files = new Set<unknown>(paths.flatMap((path) => root.file(path) ?? []))
+  const lists = 'var/lib/dpkg/info'
+  const owners = root
+    .list(lists)
+    .filter((name) => name.endsWith('.list'))
+    .filter((name) =>
+      String(root.read(`${lists}/${name}`))
+        .split('\n')
+        .some((path) => files.has(root.file(path))),
+    )
+    .map((name) => name.replace(/(:.*)?\.list$/, ''))
+  const all = debianComponents(root.read('var/lib/dpkg/status')?.toString() ?? '', ...namesOf(root))
+  return all.filter(({ name }) => owners.includes(name))
+}
+
+function namesOf(root: Root): readonly [id: string, distro: string] {
+  const { id, version } = distributionOf(root)
+  return [id, version === '' ? id : `${id}-${version}`]
 }
 
 function debianComponents(status: string, id: string, distro: string): readonly Component[] {
@@ -66,34 +98,40 @@ const rpmTags = {
   source: 1_044,
 } as const
 
-/** None if the database is damaged. */
-async function rpmComponents(path: string, id: string, distro: string): Promise<readonly Component[]> {
+async function sqliteHeaders(content: Buffer, work: string): Promise<readonly Buffer[]> {
   const { DatabaseSync } = await import('node:sqlite')
+  const path = join(work, 'rpmdb.sqlite')
+  writeFileSync(path, content)
   using database = new DatabaseSync(path)
-  try {
-    return database
-      .prepare('SELECT blob FROM Packages')
-      .all()
-      .map(({ blob }) => {
-        const field = (name: keyof typeof rpmTags): string =>
-          rpmField(Buffer.from(blob as Uint8Array), rpmTags[name])
-        const [name, epoch, version] = [
-          field('name'),
-          field('epoch'),
-          `${field('version')}-${field('release')}`,
-        ]
-        const purl = purlOf(`rpm/${id}/${name}`, version, {
-          arch: field('arch'),
-          distro,
-          epoch,
-          upstream: field('source'),
-        })
-        return { name, version: epoch === '' ? version : `${epoch}:${version}`, purl }
-      })
-      .filter(({ name }) => name !== 'gpg-pubkey')
-  } catch {
-    return []
+  return database
+    .prepare('SELECT blob FROM Packages')
+    .all()
+    .map(({ blob }) => Buffer.from(blob as Uint8Array))
+}
+
+/**
+ * rpm's own format, which SUSE uses. It counts in blocks of 16 bytes. After two blocks, its first pages have one for each
+ * package: a mark, the package's number, and the block where it begins. There, one block with its length precedes its header.
+ */
+function ndbHeaders(file: Buffer): readonly Buffer[] {
+  const headers: Buffer[] = []
+  for (let slot = 32; slot < file.readUInt32LE(12) * 4_096; slot += 16) {
+    const at = file.readUInt32LE(slot + 8) * 16
+    if (at > 0) headers.push(file.subarray(at + 16, at + 16 + file.readUInt32LE(at + 12)))
   }
+  return headers
+}
+
+function rpmComponent(header: Buffer, id: string, distro: string): Component {
+  const field = (name: keyof typeof rpmTags): string => rpmField(header, rpmTags[name])
+  const [name, epoch, version] = [field('name'), field('epoch'), `${field('version')}-${field('release')}`]
+  const purl = purlOf(`rpm/${id}/${name}`, version, {
+    arch: field('arch'),
+    distro,
+    epoch,
+    upstream: field('source'),
+  })
+  return { name, version: epoch === '' ? version : `${epoch}:${version}`, purl }
 }
 
 /** An rpm header is a count, a size, entries of 16 bytes (tag, type, offset, count), and their data. */

@@ -12,10 +12,11 @@ import { userInfo } from 'node:os'
 import { join, resolve } from 'node:path'
 import { MusterError } from '../../../errors/index.ts'
 import { architectures } from '../../../system/architectures.ts'
+import { embeddedText } from '../../../system/embedded-text.ts'
 import { sha256 } from '../../../system/sha256.ts'
 import { debianSources, signedByDebian } from '../apt-sources.ts'
 import { canRunInChroot, withEmulator } from '../emulator.ts'
-import { dpkgOptions, packagesOf, type Recipe, suites } from '../packages.ts'
+import { dpkgOptions, isCompiled, packagesOf, type Recipe, suites } from '../packages.ts'
 import { removeTree } from '../remove-tree.ts'
 import { runProgram } from '../run.ts'
 import { provideTools, type Purpose } from '../tools.ts'
@@ -72,7 +73,11 @@ export async function provideBase(
         ? `building a Debian ${recipe.debian} root with ${standard.length + extras.length} packages (cached for later builds)`
         : `adding packages to the cached Debian root from ${dayOf(parent)}; --fresh updates all of them`,
     )
-    const options = parent === undefined ? fromNothing(recipe, extras) : onTopOfParent
+    const compiled = [...standard, ...extras].filter(isCompiled)
+    const options =
+      parent === undefined
+        ? [...fromNothing(recipe, extras), ...(compiled.length > 0 ? [compiling] : [])]
+        : onTopOfParent
     const target = [`--architectures=${architectures[architecture].name}`, '--skip=check/qemu']
     const command = [
       'mmdebstrap',
@@ -91,7 +96,9 @@ export async function provideBase(
         TMPDIR: isRoot ? work : '/var/tmp',
         QEMU_CPU: architectures[architecture].emulatedCpu,
         MUSTER_PARENT: parent ?? '',
-        MUSTER_PACKAGES: extras.join(' '),
+        MUSTER_PACKAGES: extras.filter((name) => !isCompiled(name)).join(' '),
+        MUSTER_COMPILED: compiled.join(' '),
+        MUSTER_COMPILE: embeddedText(new URL('compile-modules.sh', import.meta.url)),
       },
       onProgress: (step) => (/skipping$|tempdir/.test(step) ? undefined : say(`  ${step}`)),
     })
@@ -142,9 +149,11 @@ function fromNothing(recipe: Recipe, extras: readonly string[]): readonly string
     '--variant=minbase',
     '--aptopt=Apt::Install-Recommends "false"',
     ...dpkgOptions(recipe).map((option) => `--dpkgopt=${option}`),
-    `--include=${[...packagesOf(recipe), ...extras].join(',')}`,
+    `--include=${[...packagesOf(recipe), ...extras].filter((name) => !isCompiled(name)).join(',')}`,
   ]
 }
+
+const compiling = '--customize-hook=sh -c "$MUSTER_COMPILE" sh "$1"'
 
 /** The parent brings the options of dpkg and apt, but not the mirror and the name servers, which may have changed. */
 const onTopOfParent: readonly string[] = [
@@ -153,13 +162,14 @@ const onTopOfParent: readonly string[] = [
   '--customize-hook=APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get --yes -o DPkg::Chroot-Directory="$1" install $MUSTER_PACKAGES',
 ]
 
-/** The newest cached root of the same recipe that has no packages but the wanted ones. */
+/** The newest cached root of the same recipe that has no packages but the wanted ones. Its kernel's headers may be gone, so it must have all modules. */
 function closestRoot(cache: string, family: string, extras: readonly string[]): string | undefined {
   return readdirSync(cache)
     .filter((name) => name.startsWith(family) && !name.endsWith('.part'))
     .filter((name) => {
       const added = readFileSync(join(cache, name, extrasName), 'utf8').split('\n')
-      return added.every((each) => each === '' || extras.includes(each))
+      const hasModules = extras.filter(isCompiled).every((each) => added.includes(each))
+      return hasModules && added.every((each) => each === '' || extras.includes(each))
     })
     .map((name) => resolve(cache, name, archiveName))
     .toSorted((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs)[0]

@@ -1,7 +1,7 @@
 import { constants, zstdCompressSync } from 'node:zlib'
 import { persistentPaths } from '../../model/layout.ts'
-import { librariesOf } from '../elf.ts'
-import { findProgram, type Kernel } from '../root/boot-parts.ts'
+import { applets, busyboxOf, filesOfProgram } from '../distributions/debian-tools.ts'
+import type { Kernel } from '../root/boot-parts.ts'
 import type { Root } from '../root/root.ts'
 import { readModules } from '../root/module-files.ts'
 import { type CpioEntry, cpioArchive, cpioFiles } from './cpio.ts'
@@ -17,20 +17,19 @@ export function script(name: string): Buffer {
 /** Time until systemd must have taken over the watchdog. systemd then uses the same (`RuntimeWatchdogSec`). */
 const watchdogSeconds = 180
 
-/** What the scripts need of busybox. */
-export const applets: readonly string[] =
-  'awk base64 blkdiscard cat chroot cut cp dd dmesg echo find grep head hexdump ln losetup ls mkdir mknod modprobe mount mv poweroff printf readlink reboot rm rmdir sed sh sha256sum sleep sort switch_root sync tail test tr umount uname'.split(
-    ' ',
-  )
-
 /**
  * The initrd of a root that keeps the contract: microcode, then busybox, dmsetup, kernel modules and the scripts. The
  * same root and scripts give the same bytes. Uses the directory `work`. Throws ERR_IMAGE_COMMAND,
  * ERR_IMAGE_CONTENT.
  */
-export async function makeInitrd(root: Root, kernel: Kernel, work: string): Promise<Buffer> {
+export async function makeInitrd(
+  root: Root,
+  kernel: Kernel,
+  work: string,
+  alsoPersistent: readonly string[] = [],
+): Promise<Buffer> {
   const files = new Map([...programsOf(root), ...firmwareOf(root), ...(await modulesOf(root, kernel, work))])
-  const archive = cpioArchive(cpioFiles(files, 0o755), ownEntries())
+  const archive = cpioArchive(cpioFiles(files, 0o755), ownEntries([...persistentPaths, ...alsoPersistent]))
   return Buffer.concat([
     microcodeOf(root),
     zstdCompressSync(archive, { params: { [constants.ZSTD_c_compressionLevel]: 9 } }),
@@ -53,11 +52,11 @@ function microcodeOf(root: Root): Buffer {
 
 function programsOf(root: Root): ReadonlyMap<string, Buffer> {
   const read = (path = ''): Buffer => root.read(path) ?? Buffer.alloc(0)
-  const dmsetup = findProgram(root, 'dmsetup') ?? ''
+  const [dmsetup, ...needed] = filesOfProgram(root, 'dmsetup')
   return new Map([
-    ['bin/busybox', read(findProgram(root, 'busybox'))],
+    ['bin/busybox', busyboxOf(root) ?? Buffer.alloc(0)],
     ['sbin/dmsetup', read(dmsetup)],
-    ...librariesOf(root, dmsetup).paths.map((path) => [path, read(path)] as const),
+    ...needed.map((path) => [path, read(path)] as const),
   ])
 }
 
@@ -83,7 +82,7 @@ function firmwareOf(root: Root): readonly (readonly [string, Buffer])[] {
 }
 
 /** What is not from the root. */
-function ownEntries(): readonly CpioEntry[] {
+function ownEntries(persistent: readonly string[]): readonly CpioEntry[] {
   const directory = (path: string, mode = 0o755): CpioEntry => ({
     path,
     mode: 0o040000 | mode,
@@ -110,7 +109,7 @@ function ownEntries(): readonly CpioEntry[] {
     link('sbin/modprobe', '../bin/busybox'),
     file('etc/modprobe.d/watchdog.conf', 0o644, watchdogOptions(watchdogSeconds)),
     file('etc/muster/modules', 0o644, `${alwaysLoaded.join('\n')}\n`),
-    file('etc/muster/persistent', 0o644, `${persistentPaths.join('\n')}\n`),
+    file('etc/muster/persistent', 0o644, `${persistent.join('\n')}\n`),
     file('etc/muster/card.sh', 0o644, script('card.sh')),
     file('etc/muster/count.sh', 0o755, script('count.sh')),
     file('etc/muster/distrust.sh', 0o755, script('distrust.sh')),

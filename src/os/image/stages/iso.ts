@@ -1,8 +1,9 @@
-import { mkdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { scratchDirectory } from '../../../system/disposable.ts'
+import { openFile, scratchDirectory } from '../../../system/disposable.ts'
 import { espPaths, loaderPaths, imageFiles } from '../../model/layout.ts'
+import { biosNotice } from '../bios-notice.ts'
 import { runProgram } from '../run.ts'
 import { efiArchitecture } from '../pe.ts'
 
@@ -92,8 +93,10 @@ export async function makeIso(
 ): Promise<void> {
   rmSync(output, { force: true })
   writeFileSync(output, '', { mode: options.mode })
+  const notice = join(dirname(esp), 'bios.img')
+  writeFileSync(notice, Buffer.concat([biosNotice], 2_048).fill('55aa', 510, 512, 'hex'))
   // The directory in the ISO gets the time of the files' own directory, which changes with each build.
-  for (const path of new Set(files.flatMap((file) => [file, dirname(file)]))) {
+  for (const path of new Set([...files, notice].flatMap((file) => [file, dirname(file)]))) {
     utimesSync(path, options.epochSeconds, options.epochSeconds)
   }
   const date = new Date(options.epochSeconds * 1_000).toISOString().replaceAll(/\D/g, '').slice(0, 16)
@@ -109,12 +112,17 @@ export async function makeIso(
         'modification-date',
       ],
       ...['-partition_offset', '16', '-append_partition', '2', '0xef', esp, '-appended_part_as_gpt'],
+      ...['-b', basename(notice), '-no-emul-boot', '-boot-load-size', '4'],
       ...['-eltorito-alt-boot', '-e', '--interval:appended_partition_2:all::', '-no-emul-boot'],
       '-graft-points',
+      `${basename(notice)}=${notice}`,
       ...files.map((file) => `${imageFiles.directory}/${basename(file)}=${file}`),
     ],
     { environment: { SOURCE_DATE_EPOCH: String(options.epochSeconds) } },
   )
+  // From a USB stick, a BIOS starts the first sector.
+  using iso = openFile(output, 'r+')
+  writeSync(iso.fd, biosNotice, 0, biosNotice.length, 0)
 }
 
 /** Creates an empty directory, and removes what was at this path. */

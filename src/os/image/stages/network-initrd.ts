@@ -1,4 +1,5 @@
 import type { SharedPart } from '../../netboot/entry-recipes.ts'
+import { filesOfProgram, hasZstdModules } from '../distributions/debian-tools.ts'
 import type { Root } from '../root/root.ts'
 import { cpioArchive, cpioFiles } from './cpio.ts'
 import { initrdModules, moduleLists, networkModules } from './modules.ts'
@@ -22,16 +23,33 @@ export function networkInitrd(
   const firmware = firmwareFolders.flatMap((folder) =>
     root.list(`usr/lib/firmware/${folder}`).map((name) => `lib/firmware/${folder}/${name}`),
   )
-  const copied = [...added.map((path) => `${modules}/${path}`), ...firmware].toSorted().flatMap((path) => {
-    const content = root.read(`usr/${path}`)
-    return content === undefined ? [] : [[path, content] as const]
-  })
-  const lists = [...moduleLists(text, present, added)].map(
+  // netboot.sh decompresses such modules.
+  const [zstd, ...needed] = hasZstdModules(root) ? filesOfProgram(root, 'zstd') : []
+  const origins: (readonly [inInitrd: string, inRoot: string])[] = [
+    ...[...added.map((path) => `${modules}/${path}`), ...firmware].map(
+      (path) => [path, `usr/${path}`] as const,
+    ),
+    ...(zstd === undefined ? [] : [['bin/zstd', zstd] as const]),
+    ...needed.map((path) => [path, path] as const),
+  ]
+  const copied = origins
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .flatMap(([path, origin]) => {
+      const content = root.read(origin)
+      return content === undefined ? [] : [{ path, origin, content }]
+    })
+  const [plain, unchanged] = zstd === undefined ? [present, added] : [[...present, ...added], []]
+  const lists = [...moduleLists(text, plain, unchanged)].map(
     ([name, list]) => [`${modules}/${name}`, Buffer.from(list)] as const,
   )
   const scripts = ['netboot.sh', 'lease.sh'].map((name) => [`etc/muster/${name}`, script(name)] as const)
   return {
-    archive: cpioArchive(cpioFiles(new Map([...copied, ...lists, ...scripts]), 0o755)),
-    shared: copied.map(([path, content]) => [{ path: `usr/${path}` }, content]),
+    archive: cpioArchive(
+      cpioFiles(
+        new Map([...copied.map(({ path, content }) => [path, content] as const), ...lists, ...scripts]),
+        0o755,
+      ),
+    ),
+    shared: copied.map(({ origin, content }) => [{ path: origin }, content]),
   }
 }

@@ -35,15 +35,6 @@ const commonParameters: readonly string[] = [
   'net.naming_scheme=v252',
 ]
 
-/**
- * Whether a word of the command line is muster's own: a second one could name another system to start. A configuration
- * may be given there.
- */
-export function isOwnParameter(word: string): boolean {
-  if (word.startsWith(`${kernelParameters.config}=`)) return false
-  return /^(muster\.|(root|init|rdinit|initrd)=)/.test(word)
-}
-
 /** The kernel command line of a boot entry. It names the root by its hash. */
 export function commandLineOf(
   mode: BootMode,
@@ -71,11 +62,11 @@ const commandLineBytesMax = 2_047
 /** Stands for every image: no other has longer words on its command line. */
 const anyImage: Verity = { imageId: '0'.repeat(64), blocks: 999_999_999, salt: '0'.repeat(64) }
 
-/** Refuses words that the kernel would not read. Throws ERR_IMAGE_COMMAND_LINE. */
-export function checkCommandLine(more: readonly string[]): void {
+/** Refuses words that the kernel would not read, and returns how many bytes are left. Throws ERR_IMAGE_COMMAND_LINE. */
+export function checkCommandLine(more: readonly string[]): number {
   const most = commandLineBytesMax - Buffer.byteLength(`${commandLineOf('installed', anyImage)} `)
   const bytes = Buffer.byteLength(more.join(' '))
-  if (bytes <= most) return
+  if (bytes <= most) return most - bytes
   const longest = more.toSorted((a, b) => Buffer.byteLength(b) - Buffer.byteLength(a))[0] ?? ''
   const name = longest.replace(/=.*/s, '=')
   const detail = `\`${name.slice(0, 40)}\` alone has ${Buffer.byteLength(longest)}`

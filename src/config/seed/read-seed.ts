@@ -1,0 +1,99 @@
+import { parse, stringify } from 'yaml'
+import { z } from 'zod'
+import { messageOf } from '../../errors/index.ts'
+import type { SavedText } from '../../system/saved-text.ts'
+import type { ConfigSource } from '../positions.ts'
+import { linksOfInterfaces, linksOfNetworkData } from './config-drive.ts'
+import { type Link, networkdFiles, parsed, Untranslatable } from './links.ts'
+import { linksOfNetworkConfig } from './network-config.ts'
+
+// What a hypervisor tells one machine, as sources of its configuration. They are installed like any other, so the volume
+// is needed only once.
+
+/** Reads a file of the volume. Undefined if it is missing. */
+type ReadFile = (path: string) => SavedText | undefined
+
+interface Seed {
+  /** Each with the name that it gets on the machine. */
+  readonly sources: readonly (ConfigSource & { readonly name: string })[]
+  readonly notes: readonly string[]
+  /** What cannot be translated, as a sentence. */
+  readonly leftOut: readonly string[]
+}
+
+const metaData = z.looseObject({
+  'local-hostname': z.string().optional(),
+  hostname: z.string().optional(),
+  'network-interfaces': z.string().optional(),
+  network_config: z.looseObject({ content_path: z.string().regex(/^\/content\/\w+$/) }).optional(),
+})
+
+/** Translates a NoCloud volume, or a config drive if its label says so. What cannot be translated is left out whole. */
+export function readSeed(label: string, read: ReadFile): Seed {
+  const isDrive = label.toLowerCase() === 'config-2'
+  const [user, meta, network, vendor] = isDrive
+    ? (['user_data', 'meta_data.json', 'network_data.json', 'vendor_data.json'].map(
+        (name) => `openstack/latest/${name}`,
+      ) as [string, string, string, string])
+    : ['user-data', 'meta-data', 'network-config', 'vendor-data']
+  const leftOut: string[] = []
+  const translated = <T>(path: string, translate: (text: string) => T): T | undefined => {
+    const text = read(path)?.text ?? ''
+    try {
+      return /^\s*[^#\s]/m.test(text) ? translate(text) : undefined
+    } catch (error) {
+      const detail = messageOf(error).replace(/:?\n.*/s, '')
+      leftOut.push(`${path} on the volume ${label} cannot be translated: ${detail}`)
+      return undefined
+    }
+  }
+  const facts = translated(meta, (text) => parsed(metaData, valuesOf(text) ?? {})) ?? {}
+  const filesOf = (
+    path: string,
+    linksOf: (text: string) => readonly Link[],
+  ): ReadonlyMap<string, string> | undefined => translated(path, (text) => networkdFiles(linksOf(text)))
+  const content = facts.network_config?.content_path
+  const files =
+    filesOf(network, (text) => (isDrive ? linksOfNetworkData : linksOfNetworkConfig)(valuesOf(text))) ??
+    (content === undefined ? undefined : filesOf(`openstack${content}`, linksOfInterfaces)) ??
+    filesOf(meta, () => linksOfInterfaces(facts['network-interfaces'] ?? ''))
+  const keys = textsIn(facts['public-keys'] ?? facts['public_keys'])
+  const own = {
+    hostname: (facts['local-hostname'] ?? facts.hostname)?.replace(/\..*/, ''),
+    ssh_authorized_keys: keys.length > 0 ? keys : undefined,
+    write_files: files?.size ? [...files].map(([path, text]) => ({ path, content: text })) : undefined,
+  }
+  const userData = read(user)
+  const hasUserData = userData !== undefined && (userData.text.trim() !== '' || userData.remark !== undefined)
+  const text = `#cloud-config\n# From ${meta} and the network of the volume ${label}.\n${stringify(own, { lineWidth: 0 })}`
+  return {
+    sources: [
+      ...(Object.values(own).some(Boolean)
+        ? [{ name: '45_machine.yaml', path: `${label}:/${meta}`, text }]
+        : []),
+      ...(hasUserData ? [{ name: '50_cidata.yaml', path: `${label}:/${user}`, ...userData }] : []),
+    ],
+    notes: /\w/.test(read(vendor)?.text.replace(/#.*/g, '') ?? '')
+      ? [`${vendor} on the volume ${label} is ignored`]
+      : [],
+    leftOut: leftOut.slice(0, 1),
+  }
+}
+
+/** YAML or JSON, with strings for all scalars, so that no address is taken for a number. Keys without a value are dropped. */
+function valuesOf(text: string): unknown {
+  if (text.includes('\uFFFD')) throw new Untranslatable('it is not text')
+  const withoutEmpty = (_: unknown, value: unknown): unknown =>
+    typeof value === 'string' && /^(null|~|)$/.test(value) ? undefined : value
+  return parse(text, withoutEmpty, { schema: 'failsafe', merge: true, logLevel: 'error' })
+}
+
+/** Keys come as one text, a list, or a map by name. */
+function textsIn(value: unknown): string[] {
+  if (typeof value === 'string')
+    return value
+      .split('\n')
+      .map((line) => line.trim())
+      .filter(Boolean)
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : []
+}
