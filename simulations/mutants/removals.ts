@@ -231,7 +231,8 @@ export const removalMutants: readonly Mutant[] = [
       },
     ],
     breaks: ['L2'],
-    exposure: foundOn('gave-up-while-joining-2151611'),
-    seedsMax: 1,
+    exposure: like('gave-up-while-joining-2151611'),
+    firstSeed: 124,
+    seedsMax: 600,
   },
 ]
