@@ -74,7 +74,6 @@ export const ciSearches: readonly Part[] = [
   seeds('disasters', 60, 3),
   seeds('clocks', 60, 3),
   seeds('nat', 100),
-  
 ].map(whenIdle)
 
 /** What CI leaves out. The seeds are enough for every rule of simulations/checkers/required.ts. */

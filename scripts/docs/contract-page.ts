@@ -71,7 +71,7 @@ your image. RHEL's relatives get networkd and timesyncd from EPEL. Alpine has no
 * systemd ${systemdMin}, ${requiredLibraries.map(([, , release]) => release).join(' and ')}, or later ones.
 * \`/bin\`, \`/sbin\` and \`/lib\` are links into \`/usr\`. \`/etc/passwd\` and \`/etc/group\` exist, with the users of all
   services, because no boot creates any.
-* sshd has its unit and its PAM file, and \`sudo\` its setuid bit.
+* sshd has its unit, which is not masked, and its PAM file, and \`sudo\` its setuid bit.
 * Exactly one kernel, as \`vmlinuz\` or \`Image\` in \`/usr/lib/modules/VERSION\`, or as \`/boot/vmlinuz-VERSION\`, with its
   \`modules.dep\`. It is an EFI program, which may be compressed with gzip. A module whose dependencies are missing causes
   a warning. These are built in or can load:
@@ -128,8 +128,9 @@ ${table(
 * **It adds** muster with its units, \`/usr/bin/node\`, its own os-release and initrd, and k3s. Services that you enabled
   start after the machine's configuration is applied.
 * **It normalises**, and prints a line for each change. It decompresses the kernel, enables sshd's service instead of its
-  socket, and makes sshd and sudo read their drop-in directories. It turns SELinux off, and links
-  \`/usr/local/share/ca-certificates\` to the distribution's own directory. It masks what would compete with muster:
+  socket, and makes sshd and sudo read their drop-in directories. It unmasks what only a container can do without,
+  such as logind, leaves sshd one host key, and puts \`/usr/local/bin\` into sudo's path. It turns SELinux off, and links
+  \`/usr/local/share/ca-certificates\` to the distribution's own directory. In a root of your own, it masks what would compete with muster:
   NetworkManager and other network services, chrony and ntpd, firewalld and ufw, cloud-init, and automatic updates. To
   keep one of these, put its unit into \`/etc/systemd/system\` with \`--tree\`.
 * **It replaces** \`/etc/hosts\`, \`/etc/hostname\`, \`/etc/resolv.conf\` and \`/etc/fstab\`, which belong in the site's

@@ -122,8 +122,19 @@ it('kernel arguments reach every entry, make another image, and stay for the nex
   expect(sameVersion.imageId).not.toBe(changed.imageId)
 })
 
+it('the folder remembers no secret of the kernel arguments', async () => {
+  await smallBase(site, { argumentBytes: 1_024 })
+  const { stderr } = await iso(
+    '--kernel-arguments',
+    `a=https://op:word@host/x?y muster.config=${btoa(config)}`,
+  )
+  expect(stderr).toContain('repeat the flag')
+  expect(readFileSync(at('muster-site.json'), 'utf8')).toContain('"a=https://host/x?y "')
+})
+
 it('takes only a base that has the extensions of the site', async () => {
   await smallBase(site, { extensions: ['iscsi', 'nfs'] })
+  expect((await iso()).stderr).toContain('version 1.0.0-1')
   expect(await iso('--with', 'iscsi')).toMatchObject({ code: 0 })
   await smallBase(site, { extensions: ['nfs'] })
   expect(await iso()).toMatchObject({ code: 1, stderr: expect.stringContaining('it lacks iscsi') })

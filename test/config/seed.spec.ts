@@ -5,7 +5,10 @@ import { readSeed } from '../../src/config/index.ts'
 import { proxmoxSeed } from '../support/seed.ts'
 
 const seedOf = (files: Readonly<Record<string, string>>, label = 'cidata'): ReturnType<typeof readSeed> =>
-  readSeed(label, (path) => (files[path] === undefined ? undefined : { text: files[path] }))
+  readSeed(label, (path) => (files[path] === undefined ? undefined : { text: files[path] }), [
+    '0000:06:12.0',
+    '0000:06:13.0',
+  ])
 
 /** The hostname, and each file of networkd in one line. */
 function translated(
@@ -53,9 +56,9 @@ auto eth1\niface eth1 inet dhcp\niface eth1 inet6 static\n address 2001:db8::10\
     }
     expect(translated(drive, 'config-2')).toEqual({
       hostname: 'node1',
-      'eth0.network': `[Match] Property=IFINDEX=2 Type=ether Kind=!* ${fixed}`,
+      'eth0.network': `[Match] Path=*pci-0000:06:12.0 Type=ether Kind=!* ${fixed}`,
       'eth1.network': expect.stringMatching(
-        /IFINDEX=3 .* DHCP=ipv4 .* Address=2001:db8::10\/64 .* ClientIdentifier=mac/,
+        /pci-0000:06:13.0 .* DHCP=ipv4 .* Address=2001:db8::10\/64 .* ClientIdentifier=mac/,
       ),
     })
   })
@@ -65,6 +68,10 @@ auto eth1\niface eth1 inet dhcp\niface eth1 inet6 static\n address 2001:db8::10\
     'network: {config: disabled}',
     '# nothing\n',
     '',
+    '{}',
+    '---',
+    'network: {}',
+    'version: 1\nconfig:',
   ])('leaves the default alone for %j', (text) => {
     expect(seedOf({ 'network-config': text, 'user-data': '', 'meta-data': '' })).toEqual({
       sources: [],
@@ -76,6 +83,8 @@ auto eth1\niface eth1 inet dhcp\niface eth1 inet6 static\n address 2001:db8::10\
 
 it('meta-data names the machine, unless user-data does', () => {
   const meta = { 'meta-data': 'instance-id: 1\nlocal-hostname: edge-1.example.com\n' }
+  for (const name of ['192.0.2.5', 'localhost.localdomain'])
+    expect(seedOf({ 'meta-data': `local-hostname: ${name}` }).sources).toEqual([])
   expect(translated(meta)).toEqual({ hostname: 'edge-1' })
   expect(translated({ ...meta, 'user-data': 'hostname: own\n' })).toEqual({ hostname: 'own' })
 })
@@ -87,6 +96,15 @@ it('a gateway outside the prefix is on the link, and a MAC address of digits sta
     '[Match] PermanentMACAddress=52:54:00:12:34:00 [Network] LinkLocalAddressing=ipv6 IPv6AcceptRA=no Address=2001:db8:1::3/64 Address=192.0.2.10/32 LLMNR=no ' +
       '[Route] Destination=0.0.0.0/0 Gateway=198.51.100.1 GatewayOnLink=yes [Route] Destination=::/0 Gateway=fe80::1 Metric=5',
   )
+})
+
+it.each(['0/0', '0.0.0.0'])('%s is the default route, and a bond prefers its primary', (to) => {
+  const files = ofNetwork(`version: 2\nethernets: {ens3: {}, ens4: {}}
+bonds: {b: {interfaces: [ens3, ens4], parameters: {primary: ens4}, dhcp4: true, routes: [{to: ${to}, via: 192.0.2.1}]}}`)
+  expect(files['b.network']).toContain('Destination=0.0.0.0/0')
+  expect(
+    [files['ens3.network'], files['ens4.network']].map((text) => text?.includes('PrimarySlave=yes')),
+  ).toEqual([false, true])
 })
 
 it('a VLAN on a bond is the same in both versions and for OpenStack', () => {
@@ -119,6 +137,7 @@ vlans: {vlan2: {id: 7, link: bond1, addresses: [192.0.2.10/24], gateway4: 192.0.
 })
 
 it.each([
+  ['version: 2\nethernets: {eth2: {dhcp4: true}}', 'this machine has no eth2'],
   ['version: 3', '`version` must be 1 or 2'],
   ['version: 2\nwifis: {}', 'wifis is not supported'],
   ['version: 2\nethernets: {a: {adresses: []}}', 'ethernets.a.adresses is not supported'],

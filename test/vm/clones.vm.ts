@@ -66,6 +66,8 @@ it.skipIf(isSkipped)(`two clones of a template form a cluster${skipNote}`, async
           '192.0.2.1',
           '192.0.2.53',
         )
+        // As on its config drives, which know cards only as eth0, eth1, …
+        if (index === 2) files['network-config'] = files['network-config']!.replace(/.*mac_address.*\n/, '')
         mkdirSync(at(`seed${index}`))
         for (const [file, text] of Object.entries(files)) writeFileSync(at(`seed${index}/${file}`), text)
         const seed = at(`seed${index}.iso`)

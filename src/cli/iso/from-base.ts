@@ -36,7 +36,7 @@ interface BaseOrder {
   readonly needs: Needs
   readonly addApps: (iso: string) => Promise<void>
   /** The version of the ISO, given that of the base. */
-  readonly versionFor: (version: string) => Promise<string>
+  readonly versionFor: (version: string, variant: readonly string[]) => Promise<string>
   /** An older base is refused. */
   readonly lowest: string | undefined
 }
@@ -68,7 +68,8 @@ export async function fromBase(
       detail: `it is version ${base.header.version}, which is older than the ${lowest} of the last ISO`,
       remedy: 'name it with --base if you want to go back',
     })
-  const version = checkVersion(await versionFor(base.header.version))
+  const variant = base.header.extensions?.filter((name) => name !== 'qemu-guest-agent') ?? []
+  const version = checkVersion(await versionFor(base.header.version, variant))
   const output = flags.text('out') ?? imageDirectory(architecture, site)
   makeOutput(output, terminal)
   const key = signingKey(await imageKeyPath(invocation, true), false)

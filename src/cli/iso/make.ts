@@ -61,10 +61,10 @@ async function makeIso(
   await using stack = new AsyncDisposableStack()
   const { apps, addApps } = await appsOf(typed, invocation, isOwn ? (step?.apps ?? {}) : {}, config, stack)
   let made: Omit<Made, 'apps'> = {}
-  const versionFor = async (natural: string): Promise<string> => {
+  const versionFor = async (natural: string, variant: readonly string[] = []): Promise<string> => {
     if (site === undefined) return typed.flags.text('image-version') ?? natural
     const imageKey = signingKey(await imageKeyPath(invocation, true), false).publicPem
-    made = versionOf(typed, site, architecture, { natural, imageKey, above })
+    made = versionOf(typed, site, architecture, { natural, imageKey, above, variant })
     return made.version!
   }
   if (source === 'none') {

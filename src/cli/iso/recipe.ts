@@ -7,6 +7,7 @@ import { orElse } from '../../core/model/or-else.ts'
 import { compareVersions } from '../../core/model/version.ts'
 import { usage } from '../../errors/index.ts'
 import { openMedia } from '../../os/image/media.ts'
+import { openSecrets } from '../../os/image/open-secrets.ts'
 import { imageFiles } from '../../os/model/layout.ts'
 import { parseManifest } from '../../os/model/manifest.ts'
 import { sha256 } from '../../system/sha256.ts'
@@ -123,7 +124,11 @@ function loaded(site: SiteFolder, name: string, value: string): string {
 function stored(site: SiteFolder, name: string, value: string): string {
   const [prefix, path] = splitPath(value)
   if (withPaths.includes(name) && value !== 'none' && existsSync(path)) return prefix + site.stored(path)
-  // The settings are committed, so they get no password of a URL.
+  // The settings are committed, so they get no secret.
+  if (name === 'kernel-arguments')
+    return value
+      .replaceAll(/(?<=:\/\/)[^\s/]*@/g, '')
+      .replaceAll(/\S+/g, (word) => (openSecrets([word], []).length > 0 ? '' : word))
   return value.replaceAll(/(?<=\bhttps?:\/\/)[^\s/]*@|(?<=\bhttps?:\/\/[^\s?]*)\?\S*/gi, '')
 }
 
@@ -178,6 +183,13 @@ export function saveRecipe(
       },
     })
     const after = savedOf(site, architecture)
+    if (
+      isTyped(typed, 'kernel-arguments') &&
+      after['kernel-arguments'] !== typed.flags.text('kernel-arguments')
+    )
+      typed.terminal.stderr.write(
+        `warning: ${layout.settings} does not get the secret in --kernel-arguments, so repeat the flag for each ISO\n`,
+      )
     for (const [name, value] of Object.entries(before))
       if (String(value) !== String(after[name]))
         typed.terminal.stderr.write(
@@ -190,6 +202,8 @@ export interface VersionRule {
   /** The version of the base, or that of muster. */
   readonly natural: string
   readonly imageKey: string
+  /** The extensions that tell a base from the plain one of its version. */
+  readonly variant?: readonly string[]
   /** The versions that the site has. */
   readonly above: readonly string[]
 }
@@ -199,12 +213,14 @@ export function versionOf(
   typed: Invocation,
   site: SiteFolder,
   architecture: string,
-  { natural, imageKey, above }: VersionRule,
+  { natural, imageKey, above, variant = [] }: VersionRule,
 ): Required<Pick<Recipe, 'version' | 'digest'>> {
   const { first } = changed(typed, site, architecture)
   const parts = systemFlags.filter((name) => name !== 'base').map((name) => first[name] ?? null)
   const later = laterFlags.flatMap((name) => first[name] ?? [])
-  const digest = sha256(Buffer.from(canonicalJson([natural, imageKey, [...parts, ...later]]))).slice(0, 16)
+  const digest = sha256(
+    Buffer.from(canonicalJson([natural, imageKey, [...parts, ...later, ...variant]])),
+  ).slice(0, 16)
   const given = typed.flags.text('image-version')
   if (given !== undefined) return { version: given, digest }
   const { version: last, digest: before = digest } = site.settings().image ?? {}

@@ -26,6 +26,8 @@ export const ignoredText = `# Git takes only these files at the top, since any o
 *.new-tokens
 *.iso*
 *.img*
+*.qcow2*
+*.raw*
 *kubeconfig
 *.muster-new
 .muster-*

@@ -33,6 +33,8 @@ export interface Link {
   readonly dns?: readonly string[] | undefined
   /** The members of a bond or a bridge, or the link that carries a VLAN. */
   readonly lower?: readonly string[] | undefined
+  /** The member that a bond prefers. */
+  readonly primary?: string | undefined
   /** For the section of its kind. */
   readonly settings?: Settings | undefined
 }
@@ -96,8 +98,11 @@ function lengthOfMask(mask: string): number {
 /** After all files of a site, which so take precedence, and before the image's default. */
 const prefix = '/etc/systemd/network/~muster-000-'
 
-/** Files by their paths. Throws Untranslatable. */
-export function networkdFiles(links: readonly Link[]): ReadonlyMap<string, string> {
+/**
+ * Files by their paths. Throws Untranslatable.
+ * @param cards the PCI addresses of the machine's Ethernet cards, in order
+ */
+export function networkdFiles(links: readonly Link[], cards: readonly string[]): ReadonlyMap<string, string> {
   const files = new Map<string, string>()
   for (const link of links) {
     const { name, kind, lower = [] } = link
@@ -112,6 +117,7 @@ export function networkdFiles(links: readonly Link[]): ReadonlyMap<string, strin
       `${path}.network`,
       networkOf(
         link,
+        cards,
         links.filter((other) => other.lower?.includes(name)),
       ),
     )
@@ -124,13 +130,13 @@ export function networkdFiles(links: readonly Link[]): ReadonlyMap<string, strin
 }
 
 /** @param uppers the links that are made of this one */
-function networkOf(link: Link, uppers: readonly Link[]): string {
+function networkOf(link: Link, cards: readonly string[], uppers: readonly Link[]): string {
   const { dhcp4, dhcp6, addresses = [] } = link
   const namesOf = (kind: Link['kind']): string[] =>
     uppers.filter((each) => each.kind === kind).map(({ name }) => name)
   const isUsed = Boolean(dhcp4 ?? dhcp6 ?? link.acceptsRa) || addresses.length > 0
   const sections = [
-    section('Match', matchOf(link)),
+    section('Match', matchOf(link, cards)),
     section('Link', {
       MTUBytes: link.mtu,
       MACAddress: link.kind === 'card' ? link.mac : undefined,
@@ -144,6 +150,7 @@ function networkOf(link: Link, uppers: readonly Link[]): string {
       DNS: isUsed ? [...new Set(link.dns)] : undefined,
       LLMNR: false,
       Bond: namesOf('bond'),
+      PrimarySlave: uppers.some(({ primary }) => primary === link.name) || undefined,
       Bridge: namesOf('bridge'),
       VLAN: namesOf('vlan'),
     }),
@@ -151,12 +158,11 @@ function networkOf(link: Link, uppers: readonly Link[]): string {
     section('DHCPv6', dhcp6 ?? {}),
     ...(link.routes ?? []).map(({ to, via, more }) =>
       section('Route', {
-        Destination:
-          to === 'default'
-            ? via?.includes(':')
-              ? '::/0'
-              : '0.0.0.0/0'
-            : withLength(to, to.includes(':') ? '128' : '32'),
+        Destination: /^(default|0\/0|0\.0\.0\.0|::)$/.test(to)
+          ? via?.includes(':')
+            ? '::/0'
+            : '0.0.0.0/0'
+          : withLength(to, to.includes(':') ? '128' : '32'),
         Gateway: via,
         // Hosters give out single addresses, and a gateway outside of them.
         GatewayOnLink: via !== undefined && !isWithin(via, addresses) ? true : undefined,
@@ -168,15 +174,18 @@ function networkOf(link: Link, uppers: readonly Link[]): string {
   return sections.join('').trimStart()
 }
 
-function matchOf({ name: id, kind, match }: Link): Settings {
+function matchOf({ name: id, kind, match }: Link, cards: readonly string[]): Settings {
   if (kind !== 'card') return { Name: id }
   if (match?.mac !== undefined) return { PermanentMACAddress: match.mac }
   const name = match?.name ?? (match?.driver ? undefined : id)
-  // Here cards have names such as ens18. The kernel counts them in the same order as for `ethN`, after the loopback device.
+  // Here cards have names such as ens18, so `ethN` stands for a place. Hyper-V's and Xen's cards have none.
   const [, index] = /^eth(\d+|\*)$/.exec(name ?? '') ?? []
+  const place = cards[Number(index)]
+  if (Number(index) > 0 && place === undefined)
+    throw new Untranslatable(`this machine has no ${name}: name the card by its MAC address`)
   return {
     Name: index === undefined ? name : undefined,
-    Property: index === undefined || index === '*' ? undefined : `IFINDEX=${Number(index) + 2}`,
+    Path: place && `*pci-${place}`,
     Driver: match?.driver?.join(' '),
     Type: 'ether',
     Kind: '!*',
@@ -240,8 +249,9 @@ export const parameters: z.ZodType<Record<string, string[]>> = z.record(z.string
 export function settingsOf(
   kind: 'bond' | 'bridge',
   given: Readonly<Record<string, readonly string[]>> = {},
-): Settings {
-  const entries = Object.entries(given).map(([key, values]) => {
+): Pick<Link, 'settings' | 'primary'> {
+  const { primary, 'bond-primary': named = primary, 'bond-slaves': _, ...rest } = given
+  const entries = Object.entries(rest).map(([key, values]) => {
     const plain = key.replace(new RegExp(`^${kind}[-_]`), '').replaceAll(/[-_]/g, '')
     const [, found] =
       Object.entries(linkParameters[kind]!).find(([names]) => names.split(' ').includes(plain)) ?? []
@@ -249,5 +259,5 @@ export function settingsOf(
       throw new Untranslatable(`the ${kind} parameter ${JSON.stringify(key)} is not supported`)
     return [found[0], found[1](values.join(' '))] as const
   })
-  return Object.fromEntries(entries)
+  return { settings: Object.fromEntries(entries), primary: named?.[0] }
 }

@@ -24,11 +24,12 @@ const ignored = z.unknown().optional()
 
 /** Throws Untranslatable. */
 export function linksOfNetworkConfig(file: unknown): readonly Link[] {
-  const top = parsed(z.looseObject({}), file)
-  const { version, config } = parsed(z.looseObject({}), top['network'] ?? top)
-  if (config === 'disabled') return []
+  const top = parsed(z.looseObject({}), file ?? {})
+  const own = parsed(z.looseObject({}), top['network'] ?? top)
+  const { version, config = [] } = own
+  if (config === 'disabled' || Object.keys(own).length === 0) return []
   if (version === '1') return linksOfVersion1(config)
-  if (version === '2') return linksOfVersion2(top['network'] ?? top)
+  if (version === '2') return linksOfVersion2(own)
   throw new Untranslatable('`version` must be 1 or 2')
 }
 
@@ -61,7 +62,14 @@ const subnet = z.strictObject({
   metric: count.optional(),
   routes: z.array(route1).default([]),
   dns_nameservers: listOf(ip).default([]),
-  ...{ dns_search: ignored, control: ignored, broadcast: ignored, ipv4: ignored, ipv6: ignored },
+  ...{
+    dns_search: ignored,
+    control: ignored,
+    broadcast: ignored,
+    network: ignored,
+    ipv4: ignored,
+    ipv6: ignored,
+  },
 })
 
 const link1 = {
@@ -118,7 +126,7 @@ export function linksOfVersion1(config: unknown): readonly Link[] {
     if (item.type === 'vlan')
       return [{ ...own, kind: 'vlan', mac: address, lower: [item.vlan_link], settings: { Id: item.vlan_id } }]
     const lower = item.type === 'bond' ? item.bond_interfaces : item.bridge_interfaces
-    return [{ ...own, kind: item.type, mac: address, lower, settings: settingsOf(item.type, item.params) }]
+    return [{ ...own, kind: item.type, mac: address, lower, ...settingsOf(item.type, item.params) }]
   })
   const routes = items.flatMap((item) => (item.type === 'route' ? routeOf(item) : []))
   const [only, ...others] = links.filter(
@@ -176,6 +184,7 @@ const overrides = z
     'use-routes': flag.optional(),
     'use-hostname': flag.optional(),
     'send-hostname': flag.optional(),
+    hostname: word.optional(),
     'route-metric': count.optional(),
     ...{ 'use-domains': ignored, 'use-mtu': flag.optional() },
   })
@@ -261,7 +270,7 @@ function linksOfVersion2(file: unknown): readonly Link[] {
       name,
       kind,
       lower: link.interfaces,
-      settings: settingsOf(kind, link.parameters),
+      ...settingsOf(kind, link.parameters),
     }))
   return [
     ...Object.entries(ethernets).map(([name, link]): Link => ({
@@ -293,6 +302,7 @@ function common(link: z.infer<z.ZodObject<typeof link2>>): Omit<Link, 'name' | '
     ...shared(four),
     ...(four['use-mtu'] !== undefined && { UseMTU: four['use-mtu'] }),
     UseRoutes: four['use-routes'],
+    Hostname: four.hostname,
     SendHostname: four['send-hostname'],
     RouteMetric: four['route-metric'],
   }

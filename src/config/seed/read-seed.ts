@@ -28,8 +28,10 @@ const metaData = z.looseObject({
   network_config: z.looseObject({ content_path: z.string().regex(/^\/content\/\w+$/) }).optional(),
 })
 
-/** Translates a NoCloud volume, or a config drive if its label says so. What cannot be translated is left out whole. */
-export function readSeed(label: string, read: ReadFile): Seed {
+/** Translates a NoCloud volume, or a config drive if its label says so. What cannot be translated is left out whole.
+ * @param cards the PCI addresses of the machine's Ethernet cards, in order
+ */
+export function readSeed(label: string, read: ReadFile, cards: readonly string[] = []): Seed {
   const isDrive = label.toLowerCase() === 'config-2'
   const [user, meta, network, vendor] = isDrive
     ? (['user_data', 'meta_data.json', 'network_data.json', 'vendor_data.json'].map(
@@ -51,15 +53,18 @@ export function readSeed(label: string, read: ReadFile): Seed {
   const filesOf = (
     path: string,
     linksOf: (text: string) => readonly Link[],
-  ): ReadonlyMap<string, string> | undefined => translated(path, (text) => networkdFiles(linksOf(text)))
+  ): ReadonlyMap<string, string> | undefined =>
+    translated(path, (text) => networkdFiles(linksOf(text), cards))
   const content = facts.network_config?.content_path
   const files =
     filesOf(network, (text) => (isDrive ? linksOfNetworkData : linksOfNetworkConfig)(valuesOf(text))) ??
     (content === undefined ? undefined : filesOf(`openstack${content}`, linksOfInterfaces)) ??
     filesOf(meta, () => linksOfInterfaces(facts['network-interfaces'] ?? ''))
   const keys = textsIn(facts['public-keys'] ?? facts['public_keys'])
+  const name = facts['local-hostname'] ?? facts.hostname ?? ''
   const own = {
-    hostname: (facts['local-hostname'] ?? facts.hostname)?.replace(/\..*/, ''),
+    // Some hypervisors fill in an address or a placeholder.
+    hostname: name === '' || /^(localhost\b|[\d.]+$)|:/.test(name) ? undefined : name.replace(/\..*/, ''),
     ssh_authorized_keys: keys.length > 0 ? keys : undefined,
     write_files: files?.size ? [...files].map(([path, text]) => ({ path, content: text })) : undefined,
   }

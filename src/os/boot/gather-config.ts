@@ -260,7 +260,7 @@ export async function seedSources(machine: Machine): Promise<Found> {
       return { ...nothingFound, leftOut: [why] }
     }
     try {
-      return readSeed(label, (path) => savedIfThere(root, `${seedMount}/${path}`))
+      return readSeed(label, (path) => savedIfThere(root, `${seedMount}/${path}`), pciCards(root))
     } finally {
       await run(['umount', target])
     }
@@ -268,6 +268,14 @@ export async function seedSources(machine: Machine): Promise<Found> {
     const detail = messageOf(error)
     return { ...nothingFound, leftOut: [`the volume ${label} cannot be read: ${detail}`] }
   }
+}
+
+/** By their class, since a template's first boot has no drivers for them. */
+function pciCards(root: string): readonly string[] {
+  const devices = '/sys/bus/pci/devices'
+  return namesIn(root, devices).filter((name) =>
+    readIfThere(root, `${devices}/${name}/class`)?.startsWith('0x0200'),
+  )
 }
 
 /**

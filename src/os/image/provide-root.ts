@@ -56,11 +56,12 @@ export async function examineRoot(
   source: string,
   work: string,
   { architecture, extensions, say, signal }: Omit<RootOrder, 'root' | 'cache'>,
+  isDefault = false,
 ): Promise<Examined> {
   const root = await openRoot(source, work, say, signal, architectures[architecture].name)
   const wanted = missingTools(root, architecture)
   const toolSource = takeToolSource(root)
-  for (const line of normalise(root)) say(line.startsWith('warning') ? line : `  ${line}`)
+  for (const line of normalise(root, isDefault)) say(`  ${line}`)
   const absent = toolSource ? unavailable(toolSource, wanted, architecture) : []
   const violations = [
     ...checkContract(root, architecture, extensions),
@@ -81,7 +82,12 @@ export async function provideRoot(
 ): Promise<{ readonly root: Root; readonly added: readonly Component[] }> {
   const { root: wanted, architecture, extensions = [], say } = order
   const source = typeof wanted === 'string' ? wanted : await debianRoot(order, wanted, extensions)
-  const { root, violations, missing, toolSource } = await examineRoot(source, work, order)
+  const { root, violations, missing, toolSource } = await examineRoot(
+    source,
+    work,
+    order,
+    typeof wanted !== 'string',
+  )
   const refuse = (faults: readonly Violation[]): void => {
     if (faults.length > 0)
       throw new MusterError('ERR_IMAGE_CONTRACT', { source, detail: describeViolations(faults).join('; ') })

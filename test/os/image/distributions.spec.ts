@@ -99,9 +99,21 @@ describe('a build normalises', () => {
     expect(enabled(normalised(/ssh\.service/, file(`${units}/sshd.service`)).root)).toEqual([
       'etc/systemd/system/multi-user.target.wants/sshd.service',
     ])
-    expect(normalised(nothing, symlink('etc/systemd/system/ssh.service', '/dev/null')).said).toMatch(
-      /^warning: .* masked/,
+  })
+
+  it("what AlmaLinux's container masks, its further host keys, and sudo's path", () => {
+    const masks = ['getty.target', 'systemd-logind.service', 'other.service'].map((name) =>
+      symlink(`etc/systemd/system/${name}`, '/dev/null'),
     )
+    const sudoers = file('etc/sudoers', 'Defaults    secure_path = /sbin:/bin\n#includedir /etc/sudoers.d\n')
+    const { root } = normalised(nothing, ...masks, sudoers, file(`${units}/sshd-keygen@.service`))
+    expect(root.list('etc/systemd/system')).toEqual([
+      'multi-user.target.wants',
+      'other.service',
+      'sshd-keygen@.service',
+    ])
+    expect(textOf(root, 'etc/sudoers')).toContain('secure_path = /usr/local/bin:/sbin:/bin\n')
+    expect(normalise(root)).not.toContain("adding /usr/local/bin to sudo's path")
   })
 
   it('configurations of sshd and sudo that would not read the keys and rules of the users', () => {
@@ -130,6 +142,7 @@ describe('a build normalises', () => {
     for (const name of rivals)
       expect(targetOf(root, `etc/systemd/system/${name}`)).toMatchObject({ target: '/dev/null' })
     expect(said).toBe(`masking ${rivals.join(', ')}\nturning SELinux off: images have no labels`)
+    expect(normalise(rootOf(altered(nothing, file(`${units}/ufw.service`))), true)).toEqual([])
     expect(textOf(root, 'etc/selinux/config')).toBe('SELINUX=disabled\n')
   })
 
@@ -200,6 +213,7 @@ describe('the check refuses', () => {
     ['libc.so.6 is older than glibc 2.28', nothing, file('usr/lib64/libc.so.6', 'GLIBC_2.17\0')],
     ['systemd 249 is older than 252', nothing, file('usr/lib64/systemd/libsystemd-shared-249.11.so')],
     ['sudo has lost its setuid bit', nothing, program('usr/bin/sudo')],
+    ['sshd is masked', nothing, symlink('etc/systemd/system/ssh.service', '/dev/null')],
     ['no /etc/pam.d/sshd', /pam/],
     [
       'no user systemd-network: run',
@@ -324,10 +338,9 @@ it("the SBOM has the packages of SUSE's database", async () => {
   // rpm 6.1 has written it, with `--define '_db_backend ndb'`, for two empty packages.
   const database = gunzipSync(readFileSync(new URL('fixtures/Packages.db.gz', import.meta.url)))
   const root = rootOf(altered(nothing, file('usr/lib/sysimage/rpm/Packages.db', database)))
-  expect((await rootComponents(root, directory)).map(({ name, version }) => `${name} ${version}`)).toEqual([
-    'one 1.2-3',
-    'two 4:1.2-3',
-  ])
+  expect(
+    (await rootComponents(root, directory)).map(({ name, version }) => `${name} ${version}`).toSorted(),
+  ).toEqual(['one 1.2-3', 'two 4:1.2-3'])
 })
 
 describe('a Dockerfile', () => {
@@ -336,6 +349,8 @@ describe('a Dockerfile', () => {
     ['ubuntu:26.04', 'ubuntu:26.04', 'linux-image-generic'],
     ['debian:testing', 'debian:testing', 'restic'],
     ['rocky:9', 'rockylinux/rockylinux:9', 'epel-release'],
+    ['centos:9', 'quay.io/centos/centos:stream9', 'microcode_ctl'],
+    ['opensuse:16.0', 'opensuse/leap:16.0', 'ucode-amd'],
     ['opensuse', 'opensuse/tumbleweed', 'kernel-default'],
     [
       'registry.example.com:5000/base/fedora-minimal:43',
@@ -357,6 +372,9 @@ describe('a Dockerfile', () => {
   })
 
   it.each([
+    [['ubuntu:22.04'], 'too old'],
+    [['opensuse:15.6'], 'too old'],
+    [['rhel'], 'name the container image'],
     [['alpine'], 'names no distribution'],
     [['ubuntu\nRUN true'], 'names no distribution'],
     [['ubuntu', '--with', 'gpu'], "no extension 'gpu', only gpu-intel"],

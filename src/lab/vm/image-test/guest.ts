@@ -9,11 +9,14 @@ export class Guest {
   readonly #words: readonly string[]
   readonly #environment: NodeJS.ProcessEnv
 
-  /** @param directory has the key `id`, and gets the known host */
-  constructor(directory: string, port: number, environment: NodeJS.ProcessEnv) {
+  /**
+   * @param directory has the key `id`, and gets the known host
+   * @param connectSeconds QEMU accepts a connection even while the machine boots, and then stays silent
+   */
+  constructor(directory: string, port: number, connectSeconds: number, environment: NodeJS.ProcessEnv) {
     this.#environment = environment
     const options = [
-      ...['BatchMode=yes', 'IdentitiesOnly=yes', 'LogLevel=ERROR', 'ConnectTimeout=120'],
+      ...['BatchMode=yes', 'IdentitiesOnly=yes', 'LogLevel=ERROR', `ConnectTimeout=${connectSeconds}`],
       // The host key must stay the same across all boots.
       ...['StrictHostKeyChecking=accept-new', `UserKnownHostsFile="${join(directory, 'known_hosts')}"`],
     ]

@@ -46,6 +46,7 @@ const machine = 'm1'
 const stepMs = { kvm: 600_000, tcg: 3_600_000 } as const
 /** Each login costs an emulated machine some seconds. */
 const pollMs = { kvm: 1_000, tcg: 10_000 } as const
+const connectSeconds = { kvm: 10, tcg: 45 } as const
 const progressMs = 30_000
 
 export const podScript: string = embeddedText(new URL('pod.sh', import.meta.url))
@@ -81,7 +82,7 @@ export async function testImage(options: ImageTestOptions): Promise<ImageTestRes
     more: `users: ${JSON.stringify([{ name: 'admin', groups: ['admin'], ssh_authorized_keys: keys }])}\n`,
   })
   const { directory } = lab.state
-  const guest = new Guest(directory, port, environment)
+  const guest = new Guest(directory, port, connectSeconds[accelerator], environment)
   try {
     writeFileSync(join(directory, 'id'), readFileSync(join(scratch.path, 'id')), { mode: 0o600 })
     const test = new ImageTest(lab, guest, options)

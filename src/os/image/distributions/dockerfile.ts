@@ -1,5 +1,5 @@
 import { usage } from '../../../errors/index.ts'
-import type { Architecture } from '../../../system/architectures.ts'
+import { type Architecture, architectures } from '../../../system/architectures.ts'
 import { defaultRecipe, dpkgOptions, isCompiled, packagesOf, type Recipe } from '../packages.ts'
 import { toolPackages, toolSource } from './debian-tools.ts'
 import type { ExtensionName } from './extensions.ts'
@@ -27,20 +27,32 @@ export function dockerfileOf(
   }
   const usual = Object.hasOwn(family.images, repository) ? family.images[repository] : undefined
   const tag = distribution.slice(repository.length)
-  const image = usual === undefined ? distribution : tag === '' ? usual : usual.replace(/:.*|$/, tag)
+  const image = usual === undefined ? distribution : tag === '' ? usual : withTag(usual, tag)
+  if (usual === undefined && !/[/:]/.test(name))
+    throw usage(`name the container image of ${name}, with its registry`)
+  if (family.tooOld.test(image.replace(/.*\//, '')))
+    throw usage(`${distribution} is too old for muster: take ${Object.values(family.images)[0]}`)
+  const arch = architectures[architecture].name
   const absent = wanted.find((each) => family.extensions[each] === undefined)
   if (absent !== undefined)
     throw usage(
       `${family.name} has no package for ${absent}: leave it out here, and add its driver to the Dockerfile yourself`,
     )
-  const next = `muster image build --from docker-archive:root.tar${wanted.length > 0 ? ` --with ${wanted.join(',')}` : ''}`
-  const head = `# A root filesystem for \`${next}\`.\n`
+  const next = `muster image build --from docker-archive:root.tar${arch === 'amd64' ? '' : ` --arch ${arch}`}${wanted.length > 0 ? ` --with ${wanted.join(',')}` : ''}`
+  const head = `# Build it with --platform linux/${arch}, for \`${next}\`.\n`
   return (
     head +
     (family === debianFamily
       ? ofDebian(image, wanted, architecture)
       : ofOther(family, image, wanted, architecture))
   )
+}
+
+/** CentOS writes `stream` before its number, and of openSUSE only Leap has one. */
+function withTag(image: string, tag: string): string {
+  const name = image.replace(/:.*/, '')
+  if (!/^:\d/.test(tag)) return name + tag
+  return name.replace('tumbleweed', 'leap') + (image.includes(':stream') ? tag.replace(':', ':stream') : tag)
 }
 
 /** The default root, from the lists that mmdebstrap gets. */
@@ -80,6 +92,7 @@ function ofOther(
   const packages = [
     ...Object.keys(family.packages).map((need) => packagesFor(family, need as Need, architecture)),
     family.usual,
+    ...(architecture === 'x86_64' && family.microcode ? [family.microcode] : []),
     ...wanted.map((name) => family.extensions[name]),
   ]
     .join(' ')

@@ -74,7 +74,11 @@ const table = {
     // With the next image's, the pools would seem to be another machine's.
     removed: ['etc/hostid'],
   },
-  wifi: { summary: 'Drivers, firmware and programs for Wi-Fi', programs: ['wpa_supplicant'] },
+  wifi: {
+    summary: 'Drivers, firmware and programs for Wi-Fi',
+    modules: ['mac80211'],
+    programs: ['wpa_supplicant'],
+  },
   'qemu-guest-agent': {
     summary: 'The guest agent of Proxmox and libvirt. The default root always has it',
     programs: ['qemu-ga'],

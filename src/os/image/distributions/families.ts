@@ -27,6 +27,8 @@ export interface Family {
   readonly ids: readonly string[]
   /** The container image that `muster image dockerfile` takes for a name without a tag, by that name. */
   readonly images: Readonly<Record<string, string>>
+  /** Matches the container images whose systemd is too old, or whose /bin is not in /usr. */
+  readonly tooOld: RegExp
   /** Commands that come before `install`. */
   readonly prepare: readonly string[]
   readonly install: string
@@ -35,6 +37,8 @@ export interface Family {
   readonly packages: Readonly<Record<Need, string>>
   /** Most sites need these too, but nothing checks them. */
   readonly usual: string
+  /** For x86-64, unless the kernel's package brings it. */
+  readonly microcode?: string
   /** Missing if the distribution's own repositories cannot supply it. */
   readonly extensions: Readonly<Partial<Record<ExtensionName, string>>>
   /** Where more CAs go, and the command that reads them. */
@@ -49,6 +53,7 @@ const debian: Family = {
   name: 'Debian',
   ids: ['debian'],
   images: { debian: 'debian:13' },
+  tooOld: /:(9|1[01]|stretch|buster|bullseye)\b/,
   prepare: ['apt-get update'],
   install: 'apt-get install --yes --no-install-recommends',
   clean: 'apt-get clean && rm -rf /var/lib/apt/lists/*',
@@ -90,6 +95,7 @@ const ubuntu: Family = {
   name: 'Ubuntu',
   ids: ['ubuntu'],
   images: { ubuntu: 'ubuntu:24.04' },
+  tooOld: /:(1\d|2[0-2]|bionic|focal|jammy)\b/,
   // The container image has a user with the id that the site's first user gets.
   prepare: ['{ ! id ubuntu || userdel --remove ubuntu; }', 'apt-get update'],
   packages: { ...debian.packages, kernel: 'linux-image-generic' },
@@ -110,6 +116,7 @@ const fedora: Family = {
   name: 'Fedora',
   ids: ['fedora'],
   images: { fedora: 'fedora:43' },
+  tooOld: /:(2\d|3[0-7])\b/,
   prepare: [],
   install: 'dnf install --assumeyes --allowerasing --setopt=install_weak_deps=False',
   clean: 'systemd-sysusers && dnf clean all',
@@ -131,12 +138,13 @@ const fedora: Family = {
     libraries: 'glibc libstdc++',
   },
   usual: 'iptables-nft linux-firmware tzdata',
+  microcode: 'amd-ucode-firmware microcode_ctl',
   extensions: {
     'gpu-intel': 'intel-gpu-firmware',
     'gpu-amd': 'amd-gpu-firmware',
     iscsi: 'iscsi-initiator-utils',
     nfs: 'nfs-utils',
-    wifi: 'iw wireless-regdb wpa_supplicant',
+    wifi: 'iw wireless-regdb wpa_supplicant atheros-firmware brcmfmac-firmware iwlwifi-mvm-firmware mt7xxx-firmware realtek-firmware',
     'qemu-guest-agent': 'qemu-guest-agent',
   },
   trust: { directory: 'etc/pki/ca-trust/source/anchors', command: 'update-ca-trust' },
@@ -153,16 +161,19 @@ const rhel: Family = {
     rockylinux: 'rockylinux/rockylinux:10',
     centos: 'quay.io/centos/centos:stream10',
   },
+  tooOld: /:(stream)?[78]\b/,
   // networkd and timesyncd are only there.
   prepare: ['dnf install --assumeyes epel-release'],
   packages: { ...fedora.packages, timesyncd: 'systemd-timesyncd' },
-  extensions: { ...fedora.extensions, 'gpu-intel': 'linux-firmware', 'gpu-amd': 'linux-firmware' },
+  // Release 9 lacks the packages into which 10 has split its firmware. The contract catches what is really missing.
+  install: `${fedora.install} --setopt=strict=False`,
 }
 
 const openSuse: Family = {
   name: 'openSUSE',
   ids: ['opensuse', 'suse', 'tumbleweed', 'leap'],
   images: { opensuse: 'opensuse/tumbleweed', tumbleweed: 'opensuse/tumbleweed', leap: 'opensuse/leap:16.0' },
+  tooOld: /:15\b/,
   prepare: [],
   install: 'zypper --non-interactive install --no-recommends --force-resolution',
   clean: 'systemd-sysusers && zypper clean --all',
@@ -178,12 +189,13 @@ const openSuse: Family = {
     libraries: 'glibc libstdc++6',
   },
   usual: 'apparmor-parser iptables kernel-firmware-network timezone',
+  microcode: 'ucode-amd ucode-intel',
   extensions: {
     'gpu-intel': 'kernel-firmware-i915',
     'gpu-amd': 'kernel-firmware-amdgpu',
     iscsi: 'open-iscsi',
     nfs: 'nfs-client',
-    wifi: 'iw wireless-regdb wpa_supplicant',
+    wifi: 'iw wireless-regdb wpa_supplicant kernel-firmware-ath10k kernel-firmware-brcm kernel-firmware-iwlwifi kernel-firmware-mediatek kernel-firmware-realtek',
     'qemu-guest-agent': 'qemu-guest-agent',
   },
   trust: { directory: 'etc/pki/trust/anchors', command: 'update-ca-certificates' },

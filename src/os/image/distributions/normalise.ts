@@ -13,13 +13,19 @@ const ownUnits = 'etc/systemd/system'
 /** Each changes a root, and says what it has changed. */
 type Step = (root: Root) => readonly string[]
 
-/** Returns one line for each change. */
-export function normalise(root: Root): readonly string[] {
+/**
+ * Returns one line for each change.
+ * @param isDefault such a root has a rival service only if its owner has named the package
+ */
+export function normalise(root: Root, isDefault = false): readonly string[] {
   const steps: readonly Step[] = [
     unpackKernel,
     enableSshd,
     readDropIns,
-    maskRivals,
+    ...(isDefault ? [] : [maskRivals]),
+    unmask,
+    keepHostKey,
+    extendSudoPath,
     disableSelinux,
     unifyTrust,
   ]
@@ -48,13 +54,50 @@ export function sshdUnitOf(root: Root): string | undefined {
   return ['ssh.service', 'sshd.service'].find((name) => files?.get(name)?.kind === 'file')
 }
 
+export function isMasked(root: Root, unit: string): boolean {
+  const directory = root.find(ownUnits)
+  const found = directory?.kind === 'directory' ? directory.children.get(unit) : undefined
+  return found?.kind === 'symlink' && found.target === '/dev/null'
+}
+
+/** Container images mask what a container has no use for. */
+const needed =
+  /^(getty(\.target|@\.service)|dbus|systemd-(logind|udev|networkd|resolved|timesyncd|modules-load|sysctl|journald|tmpfiles))/
+
+function unmask(root: Root): readonly string[] {
+  const found = root.list(ownUnits).filter((unit) => needed.test(unit) && isMasked(root, unit))
+  if (found.length === 0) return []
+  root.prune((path) => found.some((unit) => path === `${ownUnits}/${unit}`))
+  return [`unmasking ${found.join(', ')}`]
+}
+
+/** A machine keeps one host key. Those that the distribution would add would differ at each boot. */
+function keepHostKey(root: Root): readonly string[] {
+  const [unit, script] = ['sshd-keygen@.service', findProgram(root, 'sshd-gen-keys-start')]
+  const hasUnit = root.file(`${units}/${unit}`) !== undefined
+  if (hasUnit) root.add(symlink(`${ownUnits}/${unit}`, '/dev/null'))
+  if (script !== undefined) root.add(textFile(script, '#!/bin/sh\n', 0o755))
+  return hasUnit || script !== undefined ? ['keeping sshd from generating more host keys'] : []
+}
+
+/** k3s and kubectl are in /usr/local/bin. */
+function extendSudoPath(root: Root): readonly string[] {
+  const text = (root.read('etc/sudoers') ?? root.read('usr/etc/sudoers'))?.toString() ?? ''
+  const changed = text.replace(
+    /^(Defaults\s+secure_path\s*=\s*"?)(?![\s"]|.*\/usr\/local\/bin)/m,
+    '$1/usr/local/bin:',
+  )
+  if (changed === text) return []
+  root.add(textFile('etc/sudoers', changed, 0o440))
+  return ["adding /usr/local/bin to sudo's path"]
+}
+
 /** Behind a socket, sshd starts only at the first login, and the health check would find none. */
 function enableSshd(root: Root): readonly string[] {
   const unit = sshdUnitOf(root)
-  if (unit === undefined) return []
+  if (unit === undefined || isMasked(root, unit)) return []
   const links = new Map([...root.walk(ownUnits)].filter(([, { kind }]) => kind !== 'directory'))
-  if (links.has(`${ownUnits}/${unit}`) && root.file(`${ownUnits}/${unit}`) === undefined)
-    return [`warning: ${unit} is masked, so nobody can log in over SSH`]
+
   const sockets = [...links.keys()].filter((path) =>
     /\.(wants|requires)\/sshd?\.socket$|\/ssh\.service\.d\/00-socket\.conf$/.test(path),
   )

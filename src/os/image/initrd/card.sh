@@ -39,12 +39,18 @@ restore_tries() {
 
 # Names the hypervisor's volume as udev would. Its drive may be on a slower bus than the disk.
 link_seed() {
-  sleep 2
-  load_drivers
   mkdir -p /dev/disk/by-label
-  for label in cidata CIDATA config-2 CONFIG-2; do
-    seed=$(chroot "$top" /sbin/blkid -c /dev/null -l -o device -t LABEL=$label) && ln -s "$seed" /dev/disk/by-label/$label
+  end=$(($(uptime_seconds) + 6))
+  while :; do
+    now=$(uptime_seconds)
+    load_drivers
+    for seed in $(chroot "$top" /sbin/blkid -c /dev/null | sed -nE 's/^([^:]+):.* LABEL="(cidata|CIDATA|config-2|CONFIG-2)".*/\1=\2/p'); do
+      ln -s "${seed%=*}" "/dev/disk/by-label/${seed#*=}" && return
+    done
+    [ "$now" -lt $end ] || break
+    sleep 1
   done
+  warn "no cloud-init drive found: this machine gets its name from the site's configuration, and its address by DHCP"
 }
 
 # A copy of a disk has the machine id, the host key and the addresses of the original.
@@ -81,6 +87,8 @@ set_up_card() {
     tell "/dev/$disk is set up; rebooting"
     reboot -f
   fi
+  # Only warnings reach a console that is quiet.
+  tail -n 4 /run/card.log | tr -d '\r' | while IFS= read -r line; do warn "$line"; done
   mount -t vfat "$setup" /run/setup && cp /run/card.log /run/setup/error.txt && umount /run/setup
   advice="switch off, and read error.txt on its partition MUSTER"
   [ ! -e "$top/MUSTER/template" ] || advice="correct the error above, and restart the machine"

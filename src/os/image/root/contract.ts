@@ -3,7 +3,7 @@ import { parse } from '../../boot/accounts.ts'
 import { missingForXfs } from '../../model/xfs.ts'
 import { type ExtensionName, extensions } from '../distributions/extensions.ts'
 import { debianFamily, families, familyOf, type Need, packagesFor } from '../distributions/families.ts'
-import { sshdUnitOf } from '../distributions/normalise.ts'
+import { isMasked, sshdUnitOf } from '../distributions/normalise.ts'
 import { architectureOf, findLibrary } from '../elf.ts'
 import { efiArchitecture } from '../pe.ts'
 import { moduleName } from '../stages/modules.ts'
@@ -199,6 +199,7 @@ function checkLogin(root: Root): readonly Finding[] {
         'sudo has lost its setuid bit: unpack and pack the root as root',
       ],
     sshdUnitOf(root) === undefined && ['no ssh.service or sshd.service', 'sshd'],
+    isMasked(root, sshdUnitOf(root) ?? '') && ['sshd is masked, so nobody could log in: unmask it'],
     !hasPam && ['no /etc/pam.d/sshd', 'sshd'],
   ]
   return faults.filter((fault) => fault !== false)
