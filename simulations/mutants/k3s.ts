@@ -150,8 +150,8 @@ export const k3sMutants: readonly Mutant[] = [
     ],
     breaks: ['S4'],
     exposure: { faults: 'crashes', nodes: 3 },
-    firstSeed: 13,
-    seedsMax: 500,
+    firstSeed: 1_468,
+    seedsMax: 2_000,
   },
   {
     name: 'joins-before-its-turn',
