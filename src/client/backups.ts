@@ -129,7 +129,7 @@ export async function saveBackup(
       if (tries === saveTriesMax || !hasCode(error, 'ERR_AGENT_UNREACHABLE')) throw error
       // Only an agent that responds again is worth another try.
       await session.call('GET /v1/status').catch(() => Promise.reject(error as Error))
-      session.emit({ type: 'backup-progress', message: 'the connection broke; trying again' })
+      session.emit({ type: 'backup-progress', message: 'the connection broke; retrying' })
     }
   }
 }

@@ -10,6 +10,7 @@ import { clearLab } from '../../src/lab/down.ts'
 import { systemdOf } from '../../src/lab/os/host.ts'
 import { hostOf, labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
+import { quoted } from '../../src/config/index.ts'
 import { podScript } from '../../src/lab/vm/image-test/image-test.ts'
 import { realK3s } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
@@ -124,7 +125,12 @@ scenario('a power cut of the whole site, just after the pod has started', async 
 // Without KVM, `muster image test` never gets to these steps.
 it('passes the steps of `muster image test` that need k3s', async (context) => {
   context.skip(unfinished !== '', `"${unfinished}" failed before`)
-  for (const step of ['pod', 'backup', 'data']) await owner.on('h1', `set ${step}\n${podScript}`)
+  for (const step of ['pod', 'backup', 'data'])
+    await owner.on(
+      'h1',
+      `timeout ${80 * timeFactor} sh -c ${quoted(podScript)} sh ${step} || { cat /tmp/retry.log; false; }`,
+    )
+  expect(await muster('volume list')).toMatch(/image-test.*rows/)
 })
 
 it('sees no socket of this computer, and leaves the real site folder as it was', async () => {

@@ -42,7 +42,8 @@ beforeEach(async () => {
     '--out',
     root,
   ]
-  expect(await muster(['iso', ...flags, '--disk', 'qcow2'])).toMatchObject({ code: 0 })
+  const { code, stderr } = await muster(['iso', ...flags, '--disk', 'qcow2'])
+  if (code !== 0) throw new Error(stderr)
 })
 afterEach(() => rmSync(root, { recursive: true }))
 

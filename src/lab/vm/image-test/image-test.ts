@@ -194,7 +194,7 @@ class ImageTest {
       const ofInstaller = boots === 2 && seen < 2 ? /muster: (.*)\r?\n.*\(ERR_\w+\)/.exec(log) : null
       const [, failure] = /this boot has failed: ([^;\r\n]*)/.exec(log) ?? ofInstaller ?? []
       if (hasPanicked || failure !== undefined) throw new Error(failure?.replace(/\.$/, '') ?? note)
-      if (seen > boots) throw new Error('the machine has rebooted by itself')
+      if (seen > boots) throw new Error('the machine has rebooted unexpectedly')
       if (!this.#lab.machines.every(hasPower)) throw new Error('the machine has switched itself off')
       if (await isDone(seen, note)) return
       await sleep(pollMs[this.#lab.state.settings.accelerator], undefined, { signal: this.#signal })

@@ -199,7 +199,7 @@ function checkLogin(root: Root): readonly Finding[] {
         'sudo has lost its setuid bit: unpack and pack the root as root',
       ],
     sshdUnitOf(root) === undefined && ['no ssh.service or sshd.service', 'sshd'],
-    isMasked(root, sshdUnitOf(root) ?? '') && ['sshd is masked, so nobody could log in: unmask it'],
+    isMasked(root, sshdUnitOf(root) ?? '') && ['sshd is masked, so its owner could not log in: unmask it'],
     !hasPam && ['no /etc/pam.d/sshd', 'sshd'],
   ]
   return faults.filter((fault) => fault !== false)
