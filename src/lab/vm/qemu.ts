@@ -57,6 +57,8 @@ export interface StartOptions {
   readonly dataDisks?: readonly string[]
   /** The firmware tries the network first, and the machine has no ISO. */
   readonly netboot?: 'PXE' | 'HTTP'
+  /** QEMU exits instead of rebooting. */
+  readonly exitsAtReboot?: boolean
   /** A second network card on the same switch port, for a bond. */
   readonly hasTwoCards?: boolean
   /** Time of the hardware clock at power-on, for example `1970-01-01`; default: the current time. */
@@ -169,6 +171,7 @@ export function qemuArguments(
     // Resets a machine that hangs, as a hardware watchdog does.
     ...device({ '': 'i6300esb' }),
     ...['-action', 'watchdog=reset'],
+    ...(special.exitsAtReboot ? ['-no-reboot'] : []),
     ...(settings.hasUsb ? device({ '': 'qemu-xhci', id: usbBus }) : []),
   ]
 }

@@ -75,6 +75,7 @@ export async function testImage(options: ImageTestOptions): Promise<ImageTestRes
   const lab = await createVmLab({
     ...options,
     nodes: 1,
+    start: false,
     k3s: withoutK3s === '',
     sshPort: port,
     diskBytes: (4 + Math.ceil((12 * manifest.files['root.img'].bytes) / 2 ** 30)) * 2 ** 30,
@@ -195,7 +196,8 @@ class ImageTest {
       const [, failure] = /this boot has failed: ([^;\r\n]*)/.exec(log) ?? ofInstaller ?? []
       if (hasPanicked || failure !== undefined) throw new Error(failure?.replace(/\.$/, '') ?? note)
       if (seen > boots) throw new Error('the machine has rebooted unexpectedly')
-      if (!this.#lab.machines.every(hasPower)) throw new Error('the machine has switched itself off')
+      // After a reset, the emulated firmware can get stuck in its timer interrupt. So each boot gets a new QEMU.
+      if (!this.#lab.machines.every(hasPower)) await this.#lab.start(machine, { exitsAtReboot: true })
       if (await isDone(seen, note)) return
       await sleep(pollMs[this.#lab.state.settings.accelerator], undefined, { signal: this.#signal })
     }
