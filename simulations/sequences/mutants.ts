@@ -101,11 +101,13 @@ export const mutants: readonly Mutant[] = [
     'if (this.#hasRoom) ',
     '',
   ]),
-  mutant('volume-survivor-has-old-data', 'data', [
-    'client/recovery/epoch',
-    'isIntact ? noneOutdated',
-    'true ? noneOutdated',
-  ]),
+  mutant(
+    'volume-survivor-has-old-data',
+    'data',
+    ['client/recovery/epoch', 'isIntact ? noneOutdated', 'true ? noneOutdated'],
+    // A second line of defence.
+    ['agent/features/volumes/start-guard', 'checked !== history', 'false'],
+  ),
   mutant('volume-reset-erases-what-a-restore-replaced', 'nothing erased', [
     'agent/features/volumes/protection/driver',
     "isMoved: source === 'live'",

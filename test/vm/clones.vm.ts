@@ -85,7 +85,7 @@ it.skipIf(isSkipped)(`two clones of a template form a cluster${skipNote}`, async
       expect(new Set(machines.map(({ status }) => status?.plan?.clusterId)).size).toBe(1)
 
       const facts = async (name: string): Promise<string[]> => {
-        const script = `uname -n; ip -4 -o address show scope global | grep -o '192[^ ]*'; ip -4 route show default | cut -d' ' -f3
+        const script = `uname -n; ip -4 -o address show scope global | grep -o '192[^ ]*/24'; ip -4 route show default | cut -d' ' -f3
 grep -o site=clones /proc/cmdline; findmnt -no FSTYPE /persist; df -BG --output=size /persist | tail -n 1 | tr -d ' G'
 cat /etc/machine-id /etc/ssh/ssh_host_ed25519_key.pub; systemctl --failed --no-legend`
         return (await mustExec(lab, name, ['sh', '-c', script])).trim().split('\n')
