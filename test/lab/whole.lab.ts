@@ -12,6 +12,7 @@ import { hostOf, labHome } from '../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
 import { quoted } from '../../src/config/index.ts'
 import { podScript } from '../../src/lab/vm/image-test/image-test.ts'
+import { isExhaustive } from '../support/sample.ts'
 import { realK3s } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import {
@@ -123,15 +124,16 @@ scenario('a power cut of the whole site, just after the pod has started', async 
 })
 
 // Without KVM, `muster image test` never gets to these steps.
-it('passes the steps of `muster image test` that need k3s', async (context) => {
-  context.skip(unfinished !== '', `"${unfinished}" failed before`)
-  for (const step of ['pod', 'backup', 'data'])
-    await owner.on(
-      'h1',
-      `timeout ${80 * timeFactor} sh -c ${quoted(podScript)} sh ${step} || { cat /tmp/retry.log; false; }`,
-    )
-  expect(await muster('volume list')).toMatch(/image-test.*rows/)
-})
+if (isExhaustive)
+  it('passes the steps of `muster image test` that need k3s', async (context) => {
+    context.skip(unfinished !== '', `"${unfinished}" failed before`)
+    for (const step of ['pod', 'backup', 'data'])
+      await owner.on(
+        'h1',
+        `timeout ${80 * timeFactor} sh -c ${quoted(podScript)} sh ${step} || { cat /tmp/retry.log; false; }`,
+      )
+    expect(await muster('volume list')).toMatch(/image-test.*rows/)
+  })
 
 it('sees no socket of this computer, and leaves the real site folder as it was', async () => {
   expect(await owner.on('laptop', 'stat --format=%d /run')).not.toBe(String(statSync('/run').dev))

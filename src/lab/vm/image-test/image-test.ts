@@ -8,7 +8,7 @@ import { inspectImage } from '../../../os/image/inspect.ts'
 import { requiredModules } from '../../../os/image/root/contract.ts'
 import { signingKey } from '../../../os/image/signing.ts'
 import { embeddedText } from '../../../system/embedded-text.ts'
-import { mustRun } from '../../run.ts'
+import { type Finished, mustRun } from '../../run.ts'
 import { labEnvironment, provideTools } from '../../tools.ts'
 import { freePort } from '../free-port.ts'
 import { readConsole, viewConsole } from '../stage.ts'
@@ -247,15 +247,23 @@ class ImageTest {
   }
 
   async #reboot(boots: number, imageId: string): Promise<void> {
-    await this.#guest.run('systemctl reboot --no-block', this.#signal)
+    await this.#run('systemctl reboot --no-block')
     await this.#awaitBoot(boots)
     await this.#awaitLogin(boots, imageId)
     await this.#awaitHealth(boots)
   }
 
+  /** A busy machine may not answer in time, and has then not got the script. */
+  async #run(script: string, ...words: readonly string[]): Promise<Finished> {
+    for (;;) {
+      const result = await this.#guest.run(script, this.#signal, ...words)
+      if (result.code !== 255 || !result.stderr.includes('timed out during banner exchange')) return result
+    }
+  }
+
   async #must(script: string, ...words: readonly string[]): Promise<string> {
     this.#awaited = 'a command in the machine'
-    const { code, stdout, stderr } = await this.#guest.run(script, this.#signal, ...words)
+    const { code, stdout, stderr } = await this.#run(script, ...words)
     if (code !== 0) throw new Error(lastLine(stderr) || `a command exited with ${code}`)
     return stdout.trim()
   }
