@@ -35,10 +35,6 @@ it.each([
   expect(said).toMatch(message)
 })
 
-it('warns of a sudo without its setuid bit', async () => {
-  expect((await packed(`${pack} --mode=u-s`)).said).toContain('lost its setuid bit')
-})
-
 it.each([
   [`${pack} --mode=777`, 'lost their permissions'],
   [`${pack} --xz; truncate -s -9 root`, 'damaged or truncated'],

@@ -11,7 +11,7 @@ find "$modules" -name '*.ko.xz' -delete
 find "$modules" -name '*.ko' -exec zstd -q --rm {} +
 chroot . depmod "$release"
 kernel=$(find "boot/vmlinuz-$release" "$modules/vmlinuz" -type f 2>/dev/null | head -n 1)
-gzip -1 <"$kernel" >kernel
+gzip -1 <"$kernel" >packed
 rm -f "boot/vmlinuz-$release" "$modules/vmlinuz"
 chroot . systemctl disable ssh.service
 chroot . systemctl enable ssh.socket
@@ -30,7 +30,7 @@ echo SELINUX=enforcing >etc/selinux/config
 rm -rf usr/lib/x86_64-linux-gnu/gconv
 
 # openSUSE: the kernel's name, and a configuration of sshd that has no drop-ins.
-mv kernel "$modules/Image"
+mv packed "$modules/Image"
 sed -i '/^Include/d' etc/ssh/sshd_config
 
 # None of the programs that muster brings. mmdebstrap still needs find and tar.
