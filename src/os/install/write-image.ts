@@ -138,7 +138,7 @@ export class ImageWriter {
         detail: 'read-back verification failed',
       })
     }
-    // Otherwise the machine would never find the image that it has just written, and fetch it for good.
+    // Otherwise the machine would never find the image that it has just written, and would download it forever.
     const uki = readUki(await entries.read(this.file, ukiHeadBytes))
     if (uki?.imageId !== image.manifest.imageId || !(await holds(disk, this.#region, uki))) {
       throw new MusterError('ERR_IMAGE_DAMAGED', {
