@@ -11,7 +11,7 @@ import type { StateDocument } from './document.ts'
 import { encodeCopy } from './document.ts'
 import type { FileSystem } from './file-system.ts'
 import { stateError } from './file-system.ts'
-import type { Lock } from './lock.ts'
+import type { Lock } from '../../system/file-lock.ts'
 
 const anything: Codec<unknown> = { read: (value) => value }
 

@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path'
 import { describeErrno } from '../../errors/errno.ts'
 import { MusterError } from '../../errors/index.ts'
 import { isCode, syncPath } from '../../system/files.ts'
-import { acquireLock, type Lock } from './lock.ts'
+import { acquireLock, type Lock } from '../../system/file-lock.ts'
 
 /**
  * The few file system calls that the store makes, so that a test can stop the machine at every one of them.

@@ -11,7 +11,7 @@ import { decodeCopy, formatVersion } from './document.ts'
 import { FileStore } from './file-store.ts'
 import type { FileSystem } from './file-system.ts'
 import { nodeFileSystem, stateError } from './file-system.ts'
-import type { Lock } from './lock.ts'
+import type { Lock } from '../../system/file-lock.ts'
 
 // Identity key and votes are in one document, so that neither is ever lost alone: a key can never come back with a
 // register that is older than the votes sent under it.

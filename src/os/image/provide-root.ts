@@ -38,7 +38,7 @@ export interface RootOrder {
   /** Values of `--mirror`. */
   readonly mirrors?: readonly string[]
   readonly say: (line: string) => void
-  /** Ends a pull from a registry. */
+  /** Ends a pull from a registry, or the wait for another build. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -106,11 +106,11 @@ export async function provideRoot(
 }
 
 async function debianRoot(
-  { cache, architecture, mirrors, say }: RootOrder,
+  { cache, architecture, mirrors, say, signal }: RootOrder,
   { packages, fresh, ...recipe }: DefaultRoot,
   extensions: readonly ExtensionName[],
 ): Promise<string> {
-  return `tar:${await provideBase(cache, { ...recipe, architecture, extensions }, packages, { fresh, mirrors, say })}`
+  return `tar:${await provideBase(cache, { ...recipe, architecture, extensions }, packages, { fresh, mirrors, say, signal })}`
 }
 
 /** For a root that did not bring one: the smallest default root. */

@@ -35,7 +35,7 @@ export function createInstaller(): InstallerComponents {
       createLoaderMemory({ run }, { variables, file: createTextFile(file) }),
     lock: async (path) => {
       // The lock needs a C library. Most commands take no lock and do not load it.
-      const { acquireLock } = await import('../../adapters/store/lock.ts')
+      const { acquireLock } = await import('../../system/file-lock.ts')
       return acquireLock(path)
     },
   }

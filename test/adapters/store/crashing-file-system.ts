@@ -1,5 +1,5 @@
 import type { FileSystem } from '../../../src/adapters/store/file-system.ts'
-import type { Lock } from '../../../src/adapters/store/lock.ts'
+import type { Lock } from '../../../src/system/file-lock.ts'
 
 /** The machine stopped in the middle of a call. */
 export class CrashError extends Error {

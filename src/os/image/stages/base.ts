@@ -9,10 +9,12 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { userInfo } from 'node:os'
-import { join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../../errors/index.ts'
 import { architectures } from '../../../system/architectures.ts'
 import { embeddedText } from '../../../system/embedded-text.ts'
+import type { Lock } from '../../../system/file-lock.ts'
 import { sha256 } from '../../../system/sha256.ts'
 import { debianSources, signedByDebian } from '../apt-sources.ts'
 import { canRunInChroot, withEmulator } from '../emulator.ts'
@@ -32,6 +34,14 @@ const revision = 3
 const archiveName = 'root.tar'
 const extrasName = 'extras'
 
+interface BaseOptions {
+  readonly fresh?: boolean
+  readonly mirrors?: readonly string[] | undefined
+  readonly say: (line: string) => void
+  /** Ends the wait for another build. */
+  readonly signal?: AbortSignal | undefined
+}
+
 /**
  * Returns the path of the cached Debian root for a recipe and more packages, and builds it if it does not exist. If a
  * cached root lacks only some of the packages, they are installed on top of it. Building throws ERR_IMAGE_RIGHTS,
@@ -41,22 +51,41 @@ export async function provideBase(
   cache: string,
   recipe: Recipe,
   packages: readonly string[],
-  {
-    fresh = false,
-    mirrors,
-    say,
-  }: {
-    readonly fresh?: boolean
-    readonly mirrors?: readonly string[] | undefined
-    readonly say: (line: string) => void
-  },
+  options: BaseOptions,
 ): Promise<string> {
-  const { standard, extras, family, directory } = cacheEntry(cache, recipe, packages)
+  const { directory } = cacheEntry(cache, recipe, packages)
   const archive = join(directory, archiveName)
-  if (existsSync(directory) && !fresh) {
-    say(`using cached Debian packages from ${dayOf(archive)}; --fresh updates them`)
-    return archive
+  const isDue = (): boolean => options.fresh === true || !existsSync(directory)
+  const lock = isDue() ? await lockEntry(directory, options) : undefined
+  try {
+    if (isDue()) await buildBase(cache, recipe, packages, options)
+    else options.say(`using cached Debian packages from ${dayOf(archive)}; --fresh updates them`)
+  } finally {
+    await lock?.release()
   }
+  return archive
+}
+
+/** Two builds of one entry would delete each other's files. */
+async function lockEntry(directory: string, { say, signal }: BaseOptions): Promise<Lock> {
+  const { acquireLock } = await import('../../../system/file-lock.ts')
+  const cache = dirname(directory)
+  mkdirSync(cache, { recursive: true })
+  for (let isFirst = true; ; isFirst = false) {
+    const lock = await acquireLock(join(cache, `lock-${basename(directory)}`))
+    if ('release' in lock) return lock
+    if (isFirst) say(`waiting for process ${lock.heldBy}, which is building the same Debian root`)
+    await sleep(500, undefined, { signal })
+  }
+}
+
+async function buildBase(
+  cache: string,
+  recipe: Recipe,
+  packages: readonly string[],
+  { fresh = false, mirrors, say }: BaseOptions,
+): Promise<void> {
+  const { standard, extras, family, directory } = cacheEntry(cache, recipe, packages)
   const suite = suites[recipe.debian]
   const sources = debianSources(suite, mirrors).map(signedByDebian)
   const { architecture = 'x86_64' } = recipe
@@ -112,7 +141,6 @@ export async function provideBase(
   } finally {
     removeTree(work)
   }
-  return archive
 }
 
 /** The tools that `provideBase` would need. Throws ERR_IMAGE_RIGHTS if this user could not run them. */
