@@ -34,7 +34,9 @@ describe('the files of an image', () => {
     ]
     const others = `boot/vmlinuz-6.12.0 .dockerenv run/.containerenv usr/sbin/policy-rc.d etc/machine-id var/log/dpkg.log
       etc/ssh/ssh_host_ed25519_key etc/apt/sources.list.d/debian.sources etc/apt/auth.conf.d/a etc/apt/apt.conf.d/proxy
-      var/lib/apt/lists/mirror_Packages etc/yum.repos.d/a.repo`
+      var/lib/apt/lists/mirror_Packages etc/yum.repos.d/a.repo etc/dnf/dnf.conf etc/dnf/vars/token etc/yum.conf
+      etc/pki/entitlement/1-key.pem etc/pki/consumer/key.pem etc/rhsm/rhsm.conf etc/zypp/credentials.cat etc/zypp/repos.d/a
+      root/.zypp/credentials.cat root/.curlrc etc/sysconfig/proxy`
     const root = rootOf([...kept, ...others.split(/\s+/)].map((path) => file(path)))
     trimRoot(root)
     expect([...root.walk()].filter(([, { kind }]) => kind === 'file').map(([path]) => path)).toEqual(kept)

@@ -19,7 +19,9 @@ const leftOut: readonly RegExp[] = [
   /^etc\/(iscsi\/initiatorname\.iscsi|nvme\/host(nqn|id))$/,
   /^etc\/(passwd|group|shadow|gshadow|subuid|subgid)-$/,
   // Mirrors, proxies and their passwords. A machine installs no packages.
-  /^etc\/(apt\/(sources\.list|auth\.conf|apt\.conf)|yum\.repos\.d\/.|zypp\/(repos|credentials|services)\.d\/.)/,
+  /^etc\/apt\/(sources\.list|auth\.conf|apt\.conf)/,
+  /^etc\/(dnf|yum|yum\.repos\.d|rhsm|pki\/(entitlement|consumer)|zypp)\/./,
+  /^(etc\/(yum\.conf|sysconfig\/proxy)|root\/\.zypp)$/,
   /^var\/(tmp|backups|cache\/(apt|debconf|ldconfig|dnf|libdnf5)|log\/(apt|journal))\/./,
   /^var\/lib\/apt\/./,
   /^var\/lib\/dpkg\/(info|triggers|updates|alternatives|parts)\/./,
@@ -33,7 +35,8 @@ const emptied = /^var\/(cache|log|spool)\/./
 
 /** Removes what no image has, and `more`. */
 export function trimRoot(root: Root, more: readonly RegExp[] = []): void {
-  const patterns = [...leftOut, ...more]
+  // zypper reads its proxy's password from curl's file.
+  const patterns = [...leftOut, ...more, ...(root.find('etc/zypp') ? [/^root\/\.curlrc$/] : [])]
   root.prune(
     (path, { kind }) =>
       patterns.some((pattern) => pattern.test(path)) || (kind !== 'directory' && emptied.test(path)),
