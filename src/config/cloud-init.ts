@@ -200,7 +200,12 @@ const ignoredFields: readonly string[] = [
 
 function plainUser(user: Located, report: Report): Located {
   if (user.kind !== 'map') return user
-  const entries: Entries = new Map(user.entries)
+  // cloud-init takes hyphens for underscores. A field that is there in both spellings stays an error.
+  const spelled = (key: string): string => {
+    const usual = key.replaceAll('-', '_')
+    return user.entries.has(usual) ? key : usual
+  }
+  const entries: Entries = new Map([...user.entries].map(([key, entry]) => [spelled(key), entry]))
   for (const key of ignoredFields) {
     const entry = entries.get(key)
     if (entry !== undefined)

@@ -137,6 +137,41 @@ vlans: {vlan2: {id: 7, link: bond1, addresses: [192.0.2.10/24], gateway4: 192.0.
 })
 
 it.each([
+  [{ dns_nameservers: ['192.0.2.53'] }, { services: [] }],
+  [{}, { services: [{ type: 'dns', address: '192.0.2.53' }] }],
+])('OpenStack may name a card without its address, and name servers in %j or a route', (network, route) => {
+  const routes = [{ network: '0.0.0.0', netmask: '0.0.0.0', gateway: '192.0.2.1', ...route }]
+  const driveOf = (link: object) => ({
+    'openstack/latest/network_data.json': JSON.stringify({
+      links: [{ id: 'a', type: 'phy', ...link }],
+      networks: [{ link: 'a', type: 'ipv4', ip_address: '192.0.2.10/24', routes, ...network }],
+    }),
+  })
+  expect(translated(driveOf({ name: 'eth1' }), 'config-2')).toEqual({
+    'eth1.network': `[Match] Path=*pci-0000:06:13.0 Type=ether Kind=!* ${fixed}`,
+  })
+  expect(seedOf(driveOf({}), 'config-2').leftOut).toEqual([
+    expect.stringContaining('neither a MAC address nor a name'),
+  ])
+})
+
+it('prefers the router of the first card, unless the file has metrics', () => {
+  const files = ofNetwork(`version: 2
+ethernets: {a: {dhcp4: true}, b: {dhcp4: true, dhcp4-overrides: {use-dns: false}}, c: {dhcp4: true, dhcp4-overrides: {route-metric: 5}}}`)
+  const metrics = ['a', 'b', 'c'].map((name) => files[`${name}.network`]?.match(/(?<=RouteMetric=)\d+/g))
+  expect(metrics).toEqual([null, ['1025', '1025'], ['5', '1026']])
+})
+
+it("reads a user's fields with hyphens as cloud-init does", () => {
+  const usersOf = (text: string) =>
+    validateConfig(seedOf({ 'user-data': text }).sources).config?.machine.users
+  const text =
+    'users: [{name: u, lock_passwd: false, plain_text_passwd: p, ssh_authorized_keys: ["github:u"]}]'
+  expect(usersOf(text)).toHaveLength(1)
+  expect(usersOf(text.replaceAll('_', '-'))).toEqual(usersOf(text))
+})
+
+it.each([
   ['version: 2\nethernets: {eth2: {dhcp4: true}}', 'this machine has no eth2'],
   ['version: 3', '`version` must be 1 or 2'],
   ['version: 2\nwifis: {}', 'wifis is not supported'],

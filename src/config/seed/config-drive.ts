@@ -1,17 +1,30 @@
 import { z } from 'zod'
-import { type Link, parsed, Untranslatable } from './links.ts'
+import { ip, type Link, listOf, parsed, Untranslatable } from './links.ts'
 import { linksOfVersion1 } from './network-config.ts'
 
 // The two formats in which a config drive describes a network. Both say what version 1 of `network-config` says.
 
 const text = z.string().optional()
 const services = z.array(z.looseObject({ type: text, address: text })).default([])
+const routes = z.array(z.looseObject({ services })).default([])
 
 const networkData = z.looseObject({
   links: z
-    .array(z.looseObject({ id: z.string(), type: text, bond_links: z.array(z.string()).optional() }))
+    .array(
+      z.looseObject({ id: z.string(), type: text, name: text, bond_links: z.array(z.string()).optional() }),
+    )
     .default([]),
-  networks: z.array(z.looseObject({ link: z.string(), type: z.string(), services })).default([]),
+  networks: z
+    .array(
+      z.looseObject({
+        link: z.string(),
+        type: z.string(),
+        services,
+        routes,
+        dns_nameservers: listOf(ip).default([]),
+      }),
+    )
+    .default([]),
   services,
 })
 
@@ -32,7 +45,9 @@ export function linksOfNetworkData(file: unknown): readonly Link[] {
     const link = data.links.find((each) => each.id === id)
     if (link === undefined) throw new Untranslatable(`the link ${JSON.stringify(id)} is not defined`)
     const kind = link.type === 'bond' || link.type === 'vlan' ? link.type : 'card'
-    return `${kind}${data.links.indexOf(link)}`
+    if (kind !== 'card' || link['ethernet_mac_address']) return `${kind}${data.links.indexOf(link)}`
+    if (link.name) return link.name
+    throw new Untranslatable(`the link ${JSON.stringify(id)} has neither a MAC address nor a name`)
   }
   for (const { link } of data.networks) nameOf(link)
   const config = data.links.map((link) => {
@@ -43,8 +58,11 @@ export function linksOfNetworkData(file: unknown): readonly Link[] {
         address: network['ip_address'],
         netmask: network['netmask'],
         gateway: network['gateway'],
-        routes: network['routes'],
-        dns_nameservers: serversOf(network.services),
+        routes: network.routes.map(({ services: _, ...route }) => route),
+        dns_nameservers: [
+          ...network.dns_nameservers,
+          ...[network, ...network.routes].flatMap((each) => serversOf(each.services)),
+        ],
       }))
     const own = {
       name: nameOf(link.id),

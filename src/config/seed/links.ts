@@ -119,6 +119,7 @@ export function networkdFiles(links: readonly Link[], cards: readonly string[]):
         link,
         cards,
         links.filter((other) => other.lower?.includes(name)),
+        links.filter(hasAddresses).indexOf(link),
       ),
     )
     if (kind === 'card') continue
@@ -129,12 +130,23 @@ export function networkdFiles(links: readonly Link[], cards: readonly string[]):
   return files
 }
 
-/** @param uppers the links that are made of this one */
-function networkOf(link: Link, cards: readonly string[], uppers: readonly Link[]): string {
+function hasAddresses({ dhcp4, dhcp6, acceptsRa, addresses = [] }: Link): boolean {
+  return Boolean(dhcp4 ?? dhcp6 ?? acceptsRa) || addresses.length > 0
+}
+
+/** What networkd gives the routes that it learns. Between two of equal metric, chance would decide. */
+const usualMetric = 1_024
+
+/**
+ * @param uppers the links that are made of this one
+ * @param rank its place among the links that have addresses
+ */
+function networkOf(link: Link, cards: readonly string[], uppers: readonly Link[], rank: number): string {
   const { dhcp4, dhcp6, addresses = [] } = link
   const namesOf = (kind: Link['kind']): string[] =>
     uppers.filter((each) => each.kind === kind).map(({ name }) => name)
-  const isUsed = Boolean(dhcp4 ?? dhcp6 ?? link.acceptsRa) || addresses.length > 0
+  const isUsed = hasAddresses(link)
+  const metric = rank > 0 ? usualMetric + rank : undefined
   const sections = [
     section('Match', matchOf(link, cards)),
     section('Link', {
@@ -154,7 +166,15 @@ function networkOf(link: Link, cards: readonly string[], uppers: readonly Link[]
       Bridge: namesOf('bridge'),
       VLAN: namesOf('vlan'),
     }),
-    dhcp4 ? section('DHCPv4', { ClientIdentifier: 'mac', UseMTU: link.mtu === undefined, ...dhcp4 }) : '',
+    dhcp4
+      ? section('DHCPv4', {
+          ClientIdentifier: 'mac',
+          UseMTU: link.mtu === undefined,
+          ...dhcp4,
+          RouteMetric: dhcp4['RouteMetric'] ?? metric,
+        })
+      : '',
+    section('IPv6AcceptRA', { RouteMetric: metric }),
     section('DHCPv6', dhcp6 ?? {}),
     ...(link.routes ?? []).map(({ to, via, more }) =>
       section('Route', {
