@@ -122,9 +122,11 @@ it('overwrites all of an encrypted disk that held other data before', () => {
   expect(erased()).toBe('keys only: \n')
 })
 
+/** What the initrd does with the disk in each mode. */
+const steps =
+  /^case \$mode in\n(?: {2}.*\n)*? {2}installed\)\n[^]*?^esac$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
+
 it('is done by the next boot, before the data are mounted, and only when it was asked for', async () => {
-  const steps =
-    /^case \$mode in\n(?: {2}.*\n)*? {2}installed\)\n[^]*?^esac$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
   const stubs = `mount_ext4() { echo "$1"; }
 mount_persistent() { echo muster-persistent; }
 bind() { :; }; refuse_clone() { :; }; put_machine_id() { :; }; warn() { echo "$*"; }; cat() { :; }
@@ -143,4 +145,11 @@ erase() { echo erase; exit; }`
   // An image of before knows nothing of it, and does not take it for another reset.
   const { restart, notes } = await performReset(installer, top, '/dev/x')
   expect([restart, notes]).toEqual([false, ['this image did not erase the disk: nothing was reset']])
+})
+
+it.each(['installed', 'recovery'])('a clone stops in the mode %s before it takes the machine id', (mode) => {
+  const stubs = `mount_ext4() { :; }; grep() { case $* in *machine-id) exit 1 ;; esac; false; }
+put_machine_id() { exit 1; }; refuse_clone() { echo refused; exit; }`
+  mkdirSync(join(top, 'etc'), { recursive: true })
+  expect(String(execFileSync('sh', ['-c', `${stubs}\nmode=${mode} top=${top}\n${steps}`]))).toBe('refused\n')
 })

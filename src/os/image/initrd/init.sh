@@ -382,6 +382,7 @@ case $mode in
   recovery)
     # Even a damaged partition may say who can log in. `noload` mounts it without replaying its journal.
     if mount_ext4 muster-config /config rw,nosuid,nodev || mount_ext4 muster-config /config ro,noload,nosuid,nodev; then
+      refuse_clone
       grep -xE '[0-9a-f]{32}' $top/config/machine-id >$top/etc/machine-id 2>/dev/null
     else
       warn "continuing without /config"
