@@ -36,6 +36,8 @@ it.skipIf(isSkipped)(
       await inMachine(
         'zpool create -m /mnt/pool pool /dev/disk/by-id/*data1; echo row >/mnt/pool/row; zpool sync',
       )
+      const hostId = Number.parseInt(await inMachine('head -c 8 /etc/machine-id'), 16)
+      expect(await inMachine('zdb -l /dev/disk/by-id/*data1-part1')).toContain(`hostid: ${hostId}\n`)
       // The kernel has accepted the module by the time that it looks for its card.
       expect(await inMachine('modprobe nvidia 2>&1 || dmesg | grep NVRM')).toContain('No NVIDIA GPU found')
       const unsigned = `node -e 'process.stdout.write(require("fs").readFileSync(0).subarray(0, -1))' >/tmp/a.ko; insmod /tmp/a.ko 2>&1 || true`

@@ -236,7 +236,7 @@ describe('the check refuses', () => {
     expect([code, ...stdout.split('\n').slice(1, -1)]).toEqual([
       1,
       '  the extension iscsi lacks the module iscsi_tcp, iscsiadm, iscsid (package iscsi-initiator-utils)',
-      '  the extension zfs lacks the module zfs, zfs, zpool',
+      '  the extension zfs lacks the module zfs, zfs, zgenhostid, zpool',
     ])
   })
 })

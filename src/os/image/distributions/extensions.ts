@@ -68,10 +68,18 @@ const table = {
   zfs: {
     summary: 'OpenZFS. Each boot imports the pools that it finds',
     modules: ['zfs'],
-    programs: ['zfs', 'zpool'],
+    programs: ['zfs', 'zgenhostid', 'zpool'],
     units: [['zfs-import.target', 'zfs-import-scan.service']],
-    files: { 'usr/lib/modules-load.d/muster-zfs.conf': 'zfs\n' },
-    // With the next image's, the pools would seem to be another machine's.
+    files: {
+      'usr/lib/modules-load.d/muster-zfs.conf': 'zfs\n',
+      // By the host id, ZFS knows a pool that another machine uses. The installer and the recovery import none.
+      'usr/lib/systemd/system/zfs-import-scan.service.d/muster.conf': `[Unit]
+ConditionKernelCommandLine=muster.mode=installed
+
+[Service]
+ExecStartPre=/bin/sh -c 'zgenhostid -f "$$(head -c 8 /etc/machine-id)"'
+`,
+    },
     removed: ['etc/hostid'],
   },
   wifi: {
