@@ -40,7 +40,11 @@ export async function writeLayer(layer: string, k3s: LabK3s): Promise<void> {
   write('/usr/lib/systemd/journald.conf.d/lab.conf', '[Journal]\nForwardToConsole=yes\nReadKMsg=no\n')
   // There is no screen.
   symlinkSync('/dev/null', placeIn(layer, '/etc/systemd/system/muster-console.service'))
-  if (!hasOneTree()) allowOldControlGroups(layer)
+  if (!hasOneTree()) {
+    allowOldControlGroups(layer)
+    // Otherwise systemd takes up the blkio tree for a backup, and deletes the pods' groups there. `kubectl exec` needs them.
+    write('/usr/lib/systemd/system.conf.d/lab.conf', '[Manager]\nDefaultIOAccounting=yes\n')
+  }
   if (k3s.kind === 'real') {
     add(layer, k3s.path, k3sPath)
     symlinkSync('k3s', placeIn(layer, '/usr/local/bin/kubectl'))
