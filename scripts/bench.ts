@@ -1,8 +1,8 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|iso|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|image-first|iso|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
 // Measured only on request, as root: `site`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`), `application`, `app-transfer` and `app-apply`, which alone use `--k3s`; `image`,
-// `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
+// `image-first`, `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
 // `registry`, which needs docker-registry and skopeo; `reflinks` (of `--gigabytes`), which needs xfsprogs.
 // `--wireguard-go` names a newer one. `formation` needs curl.
@@ -39,7 +39,7 @@ import { measureSite } from './bench/site.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
 import { measureReflinks } from './bench/reflinks.ts'
 import { measureVolumes } from './bench/volumes.ts'
-import { releasedProgram } from '../test/lab/support/release.ts'
+import { type Release, releasedProgram, releasedSource } from '../test/lab/support/release.ts'
 
 const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as const
 const measurements = [
@@ -62,6 +62,7 @@ const measurements = [
   'reflinks',
   'registry',
   'image',
+  'image-first',
   'iso',
   'arm64',
   'arm64-first',
@@ -120,8 +121,9 @@ if (isWanted('volumes'))
 if (isWanted('application')) figures.push(...(await measureApplication(runs, flags.k3s)))
 if (isWanted('app-transfer')) figures.push(...(await measureAppTransfer(flags.k3s)))
 if (isWanted('app-apply')) figures.push(...(await measureAppApply(runs, flags.k3s)))
-if (isWanted('image')) figures.push(...measureImage(source, runs), ...(await measureRebuild()))
-if (isWanted('iso')) figures.push(...measureIso(runs, bundle))
+if (isWanted('image')) figures.push(...measureImage(source, previous().source, runs))
+if (isWanted('image-first')) figures.push(...(await measureRebuild()))
+if (isWanted('iso')) figures.push(...measureIso(runs, { source, bundle }, previous()))
 if (isWanted('arm64')) figures.push(...(await measureArm64(runs, 'cached')))
 if (isWanted('arm64-first')) figures.push(...(await measureArm64(1, 'empty')))
 if (isWanted('registry')) figures.push(...(await measureRegistry(runs, bundle)))
@@ -157,10 +159,15 @@ async function measureClusters(): Promise<void> {
   figures.push(...clusters.figures(idleSeconds))
 }
 
-function released(): string {
-  const program = releasedProgram('0.3.0')
-  if (program === undefined) throw new Error('0.3.0 is not in this checkout: run `git fetch --unshallow`')
+function released(release: Release = '0.3.0'): string {
+  const program = releasedProgram(release)
+  if (program === undefined)
+    throw new Error(`${release} is not in this checkout: run \`git fetch --unshallow\``)
   return program
+}
+
+function previous(): { source: string; bundle: string } {
+  return { bundle: released('0.4.0'), source: `${releasedSource('0.4.0')}/src/cli/main.ts` }
 }
 
 function isWanted(name: string): boolean {

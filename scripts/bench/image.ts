@@ -14,8 +14,10 @@ type Printed = Pick<BuildResult, 'isoBytes' | 'stages' | 'manifest'> & { readonl
 /**
  * Builds the image `runs` times from the cached Debian root, each time in a new directory. One more build before that
  * creates the root if it is missing, and is not measured. Throws if a build fails or two ISOs differ.
+ * @param previous the source of the previous release, which builds its image from today's packages too
  */
-export function measureImage(source: string, runs: number): readonly Figure[] {
+export function measureImage(source: string, previous: string, runs: number): readonly Figure[] {
+  const before = build(previous)
   build(source)
   const builds = Array.from({ length: runs }, () => build(source))
   const hashes = new Set(builds.map(({ isoSha256 }) => isoSha256))
@@ -29,6 +31,12 @@ export function measureImage(source: string, runs: number): readonly Figure[] {
       unit: 'MB',
       goal: { of: 'max', most: 350 },
       values: megabytes(({ isoBytes }) => isoBytes),
+    },
+    {
+      what: 'image: ISO, against the previous release',
+      unit: 'x',
+      goal: { of: 'max', most: 1.1 },
+      values: builds.map(({ isoBytes }) => isoBytes / before.isoBytes),
     },
     {
       what: 'image: a slot (root and hash tree)',

@@ -1,22 +1,24 @@
-// `muster iso --base` against copying the base. Both end with the file on the disk; a copy into the page cache is shown too.
+// `muster iso --base` against the previous release, and against copying the base. All end with the file on the disk; a copy
+// into the page cache is shown too.
 import { spawnSync } from 'node:child_process'
 import { rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { newNetwork } from '../../src/client/operator.ts'
 import { scratchDirectory } from '../../src/system/disposable.ts'
 import { testImageKey } from '../../test/support/image-key.ts'
-import { isoOf } from '../../test/vm/support/images.ts'
 import type { Figure } from './figures.ts'
 
 /** Unlike `maxRSS`, this does not count what the parent process had. */
 const printPeak = `data:text/javascript,import fs from 'node:fs';process.on('exit',()=>console.log(fs.readFileSync('/proc/self/status','utf8')))`
 
-export function measureIso(
-  runs: number,
-  bundle: string,
-  base = join(dirname(isoOf('a')), 'muster.base'),
-): readonly Figure[] {
+/** Its source builds its default base, and its bundle is measured. */
+interface Version {
+  readonly source: string
+  readonly bundle: string
+}
+
+export function measureIso(runs: number, current: Version, previous: Version): readonly Figure[] {
   using scratch = scratchDirectory(join(tmpdir(), 'muster-bench-'))
   writeFileSync(join(scratch.path, 'site.yaml'), `muster: {token: ${newNetwork({ name: 'bench' }).token}}\n`)
   const timed = (program: string, ...words: readonly string[]): { seconds: number; stdout: string } => {
@@ -25,18 +27,33 @@ export function measureIso(
     if (status !== 0) throw new Error(`${program} failed: ${stderr}`)
     return { seconds: (performance.now() - begin) / 1_000, stdout }
   }
-  const flags = ['--base', base, '--config', 'site.yaml', '--key', testImageKey()]
+  const key = ['--key', testImageKey()]
+  const versions = { current, previous }
+  for (const [name, { source }] of Object.entries(versions))
+    timed(process.execPath, source, 'image', 'build', '--as-base', '--k3s', 'none', ...key, '--out', name)
+  const makeIso = (name: keyof typeof versions): ReturnType<typeof timed> => {
+    const flags = ['--base', `${name}/muster.base`, '--config', 'site.yaml', '--k3s', 'none', ...key]
+    const result = timed(process.execPath, '--import', printPeak, versions[name].bundle, 'iso', ...flags)
+    rmSync(join(scratch.path, 'out'), { recursive: true })
+    return result
+  }
   const all = Array.from({ length: runs }, () => {
-    const cached = timed('cp', '--reflink=never', base, 'copy').seconds
+    const cached = timed('cp', '--reflink=never', 'current/muster.base', 'copy').seconds
     const synced = cached + timed('sync', 'copy').seconds
     rmSync(join(scratch.path, 'copy'))
-    const { seconds, stdout } = timed(process.execPath, '--import', printPeak, bundle, 'iso', ...flags)
-    rmSync(join(scratch.path, 'out'), { recursive: true })
-    return { seconds, cached, synced, megabytes: (Number(/VmHWM:\s*(\d+)/.exec(stdout)?.[1]) * 1_024) / 1e6 }
+    const { seconds, stdout } = makeIso('current')
+    const megabytes = (Number(/VmHWM:\s*(\d+)/.exec(stdout)?.[1]) * 1_024) / 1e6
+    return { seconds, cached, synced, megabytes, before: makeIso('previous').seconds }
   })
   const what = 'iso: from a base'
   return [
     { what, unit: 's', values: all.map(({ seconds }) => seconds) },
+    {
+      what: `${what}, against the previous release`,
+      unit: 'x',
+      goal: { of: 'p50', most: 1 },
+      values: all.map(({ seconds, before }) => seconds / before),
+    },
     {
       what: `${what}, against cp and sync`,
       unit: 'x',
