@@ -1,7 +1,7 @@
 // Proves that the default Dockerfile keeps the contract, and that an ordinary user makes the same image of it from
 // different forms. Needs root, buildah, mmdebstrap and a mirror of Debian; the first run takes five minutes.
 import { execFileSync, spawnSync, type SpawnSyncReturns } from 'node:child_process'
-import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -10,11 +10,17 @@ import type { BuildResult } from '../../src/os/image/build.ts'
 import { signingKey } from '../../src/os/image/signing.ts'
 import { imageToolsLacking } from '../support/image-tools.ts'
 import { skipNote } from '../support/skip-note.ts'
-import { buildah, provideDefaultRoot } from '../vm/support/containers.ts'
+import { buildah, buildDockerfile, provideDefaultRoot } from '../vm/support/containers.ts'
 
 const main = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 const hasBuildah = spawnSync('buildah', ['--version']).status === 0
 const lacking = process.getuid?.() === 0 && hasBuildah ? imageToolsLacking : 'it needs root and buildah'
+
+/** No Ubuntu can be had without the internet. This Debian has its user, and only one package provides its kernel's name. */
+const likeUbuntu = `FROM debian:13
+RUN useradd --create-home ubuntu && printf 'ID=ubuntu\\nID_LIKE=debian\\nVERSION_ID=24.04\\n' >/etc/os-release
+RUN printf 'Package: linux-image-amd64 linux-image-rt-amd64\\nPin: version *\\nPin-Priority: -1\\n' >/etc/apt/preferences
+`
 
 describe.skipIf(lacking !== '')(`the default Dockerfile${skipNote(lacking)}`, () => {
   let directory = ''
@@ -47,6 +53,24 @@ describe.skipIf(lacking !== '')(`the default Dockerfile${skipNote(lacking)}`, ()
     expect(muster(60_001, 'check', 'docker-archive:root.tar').stdout).toContain(
       'has everything that muster needs',
     )
+  })
+
+  it("builds another family's Dockerfile, whose stage of tools completes the image for an ordinary user", () => {
+    const printed = muster(60_001, 'dockerfile', 'localhost/ubuntu:24.04', '--with', 'iscsi').stdout
+    mkdirSync(at('other'))
+    for (const [tag, text] of Object.entries({ 'ubuntu:24.04': likeUbuntu, 'other-root': printed })) {
+      writeFileSync(at('other/Dockerfile'), text)
+      buildDockerfile(at('other'), tag)
+    }
+    buildah('push', '--quiet', 'other-root', `docker-archive:${at('other.tar')}`)
+    const flags = '--from docker-archive:other.tar --with iscsi --key image.key --out other-image'
+    const built = muster(60_001, 'build', ...flags.split(' '))
+    expect(built.status, built.stderr).toBe(0)
+    expect(built.stderr).toMatch(/adding from Debian: .*restic/)
+    execFileSync('unsquashfs', ['-quiet', '-dest', at('unpacked'), at('other-image/image/root.img')])
+    const script = 'restic version; iscsiadm --version; ! id ubuntu && ! ls /usr/lib/muster/debian'
+    const said = execFileSync('chroot', [at('unpacked'), 'sh', '-ec', script], { stdio: 'pipe' })
+    expect(String(said)).toMatch(/^restic 0.*\niscsiadm version/)
   })
 
   it('gives two ordinary users the same image, from an archive and from a layout', () => {

@@ -1,13 +1,17 @@
-// Proves on a real kernel that a machine finds a USB stick by its label, shows its progress, and upgrades from it.
+// Proves on a real kernel that a machine finds a USB stick by its label, shows its progress, and upgrades from it. The new
+// image has the same root, and differs only in its kernel arguments and its version.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
+import { scratchDirectory } from '../../src/system/disposable.ts'
 import { thisProgram } from '../../src/system/this-program.ts'
 import { testImageKey } from '../support/image-key.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { isoOf, versionOf } from './support/images.ts'
-import { mustExec, reached, withVms } from './support/machines.ts'
+import { withInstalledVms } from './support/installed-lab.ts'
+import { mustExec, reached } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { becomesGood } from './support/slots.ts'
 import { plugIn } from './support/stick.ts'
@@ -15,9 +19,21 @@ import { plugIn } from './support/stick.ts'
 it.skipIf(isSkipped)(
   `one machine takes a stick${skipNote}`,
   async () => {
-    const next = isoOf('b')
-    await withVms({ name: 'stick', nodes: 1, iso: isoOf('a'), hasUsb: true }, async (lab) => {
-      await becomesGood(lab, 'm1', 'a', 2)
+    using next = scratchDirectory(join(tmpdir(), 'muster-next-'))
+    const from = [
+      '--base',
+      join(dirname(isoOf('a')), 'muster.base'),
+      '--key',
+      testImageKey(),
+      '--config',
+      '-',
+    ]
+    const changes = ['--image-version', versionOf('b'), '--kernel-arguments', 'intel_iommu=on']
+    execFileSync(process.execPath, ['src/cli/main.ts', 'iso', ...from, ...changes, '--out', next.path], {
+      input: '#cloud-config\nhostname: muster\n',
+    })
+    await withInstalledVms({ name: 'stick', nodes: 1, iso: isoOf('a'), hasUsb: true }, async (lab) => {
+      await becomesGood(lab, 'm1', 'a', 1)
       await reached(lab, 'ready', 480)
       const cwd = join(lab.state.directory, 'folder')
       const files = {
@@ -33,12 +49,19 @@ it.skipIf(isSkipped)(
       mkdirSync(join(cwd, 'stick'), { recursive: true })
       for (const [name, content] of Object.entries(files))
         writeFileSync(join(cwd, name), content, { mode: 0o600 })
-      const [program, ...words] = [...thisProgram(), 'stick', 'stick', '--image', next]
+      const [program, ...words] = [
+        ...thisProgram(),
+        'stick',
+        'stick',
+        '--image',
+        join(next.path, 'muster.iso'),
+      ]
       execFileSync(program, words, { cwd, env: { ...process.env, MUSTER_SITE: cwd } })
       const verdict = await plugIn(lab, 'm1', join(cwd, 'stick'))
       expect(verdict).toBe(`The site has accepted OS image ${versionOf('b')}.`)
       expect(lab.console('m1')).toContain('USB stick: Leave the stick in. Copying')
-      await becomesGood(lab, 'm1', 'b', 3)
+      await becomesGood(lab, 'm1', 'b', 2)
+      expect(await mustExec(lab, 'm1', ['cat', '/proc/cmdline'])).toContain(' intel_iommu=on ')
     })
   },
   3_600_000 * timeFactor,

@@ -25,6 +25,18 @@ export async function cableTo({ state: { directory } }: VmLab, tap: string): Pro
   return ['-machine', 'none', '-nodefaults', '-display', 'none', ...ends]
 }
 
+/** Connects a host to the machines' switch, and to nothing else. */
+export async function plugIn(host: NetHost, lab: VmLab): Promise<void> {
+  const setup = [
+    'link del eth0',
+    'tuntap add eth0 mode tap',
+    `addr add ${leaseOf(index)}/24 dev eth0`,
+    'link set eth0 up',
+  ]
+  for (const line of setup) host.ip(...line.split(' '))
+  host.spawn('qemu-system-x86_64', await cableTo(lab, 'eth0'))
+}
+
 /** An ordinary user's computer, which reaches nothing but the emulated machines. */
 export class LanLaptop {
   /** All that its commands have printed. */
@@ -42,15 +54,8 @@ export class LanLaptop {
     chownSync(home, user, user)
   }
 
-  async plugInto(lab: VmLab): Promise<void> {
-    const setup = [
-      'link del eth0',
-      'tuntap add eth0 mode tap',
-      `addr add ${leaseOf(index)}/24 dev eth0`,
-      'link set eth0 up',
-    ]
-    for (const line of setup) this.#host.ip(...line.split(' '))
-    this.#host.spawn('qemu-system-x86_64', await cableTo(lab, 'eth0'))
+  plugInto(lab: VmLab): Promise<void> {
+    return plugIn(this.#host, lab)
   }
 
   /** Runs a shell command that must succeed, and returns its standard output. */
