@@ -16,10 +16,13 @@ const main = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 const hasBuildah = spawnSync('buildah', ['--version']).status === 0
 const lacking = process.getuid?.() === 0 && hasBuildah ? imageToolsLacking : 'it needs root and buildah'
 
-/** No Ubuntu can be had without the internet. This Debian has its user, and only one package provides its kernel's name. */
+/** No Ubuntu can be had without the internet. This Debian has its user, and a package with its kernel's name. */
 const likeUbuntu = `FROM debian:13
 RUN useradd --create-home ubuntu && printf 'ID=ubuntu\\nID_LIKE=debian\\nVERSION_ID=24.04\\n' >/etc/os-release
-RUN printf 'Package: linux-image-amd64 linux-image-rt-amd64\\nPin: version *\\nPin-Priority: -1\\n' >/etc/apt/preferences
+RUN mkdir -p /tmp/kernel/DEBIAN && printf '%s\\n' 'Package: linux-image-generic' 'Version: 1' 'Architecture: all' \\
+      'Depends: linux-image-cloud-amd64' 'Maintainer: none' 'Description: kernel' >/tmp/kernel/DEBIAN/control \\
+ && cd /srv && dpkg-deb --build /tmp/kernel kernel.deb && echo 'deb [trusted=yes] file:/srv ./' >/etc/apt/sources.list \\
+ && { dpkg-deb --field kernel.deb; stat --printf 'Filename: %n\\nSize: %s\\nSHA256: ' kernel.deb; sha256sum kernel.deb | cut -c-64; } >Packages
 `
 
 describe.skipIf(lacking !== '')(`the default Dockerfile${skipNote(lacking)}`, () => {
@@ -49,7 +52,7 @@ describe.skipIf(lacking !== '')(`the default Dockerfile${skipNote(lacking)}`, ()
   it('adds what a plain Debian lacks', () => {
     const plain = muster(60_001, 'check', 'docker-archive:debian.tar')
     expect(plain.status).toBe(1)
-    expect(plain.stdout).toContain('\n  no nft (package nftables)\n')
+    expect(plain.stdout).toContain('\n  no sshd, ssh-keygen (package openssh-server)\n')
     expect(muster(60_001, 'check', 'docker-archive:root.tar').stdout).toContain(
       'has everything that muster needs',
     )

@@ -77,7 +77,7 @@ scenario('a backup and its restore', async () => {
   await whileWriting(lab, () => muster('volume backup ledger/rows'))
   await checkRows(lab)
   // The backup's unit has changed the cgroups of its host.
-  expect(await owner.on('h1', 'kubectl -n ledger exec deploy/ledger -- echo inside')).toBe('inside')
+  expect(await owner.on('h1', 'kubectl -n ledger exec deploy/ledger -- /busybox echo inside')).toBe('inside')
   await muster('volume restore ledger/rows --yes')
   expect([...(await storedRows(lab))]).not.toContain(committedRows(lab).at(-1))
   resetCommitted(lab, before)
