@@ -58,7 +58,10 @@ export function linksOfNetworkData(file: unknown): readonly Link[] {
         address: network['ip_address'],
         netmask: network['netmask'],
         gateway: network['gateway'],
-        routes: network.routes.map(({ services: _, ...route }) => route),
+        routes: network.routes.map((route) => {
+          const { services: _, ...rest } = route
+          return rest
+        }),
         dns_nameservers: [
           ...network.dns_nameservers,
           ...[network, ...network.routes].flatMap((each) => serversOf(each.services)),
