@@ -15,6 +15,7 @@ import { provideRoot } from '../../../src/os/image/provide-root.ts'
 import { checkContract, describeViolations } from '../../../src/os/image/root/contract.ts'
 import type { Root } from '../../../src/os/image/root/root.ts'
 import { rootComponents } from '../../../src/os/image/sbom/components.ts'
+import { trimRoot } from '../../../src/os/image/root/left-out.ts'
 import { networkInitrd } from '../../../src/os/image/stages/network-initrd.ts'
 import { checkAccounts } from '../../../src/os/image/unusable-content.ts'
 import type { NewEntry } from '../../../src/system/tar.ts'
@@ -291,6 +292,8 @@ describe('muster brings', () => {
       file(`${tinyModules}/modules.dep`, `${driver}.zst:\n`),
     ]
     const { root } = await provided(altered(nothing, ...modules, ...stage()))
+    // As in a build, the kernel has left the root by now.
+    trimRoot(root)
     const { archive: initrd, shared } = networkInitrd(root, '6.12.0')
     expect(String(initrd)).toContain(`${driver}:\n`)
     expect(shared.map(([origin]) => origin)).toEqual(

@@ -3,7 +3,7 @@ import type { Architecture } from '../../../system/architectures.ts'
 import { findLibrary, librariesOf, linkageOf } from '../elf.ts'
 import { textFile } from '../new-files.ts'
 import { efiArchitecture } from '../pe.ts'
-import { efiFiles, findProgram, kernelsOf } from '../root/boot-parts.ts'
+import { efiFiles, findProgram } from '../root/boot-parts.ts'
 import { Root } from '../root/root.ts'
 
 // The programs that muster needs and a root lacks come from Debian, with their own libraries. A small script in /usr/bin
@@ -75,9 +75,11 @@ export function busyboxOf(root: Root): Buffer | undefined {
     )
 }
 
-/** busybox cannot load such modules. */
+/** busybox cannot load such modules. The kernel's image may have left the root already. */
 export function hasZstdModules(root: Root): boolean {
-  return kernelsOf(root).some(({ modules }) => root.read(`${modules}/modules.dep`)?.includes('.ko.zst'))
+  return root
+    .list('usr/lib/modules')
+    .some((release) => root.read(`usr/lib/modules/${release}/modules.dep`)?.includes('.ko.zst'))
 }
 
 function efiPathOf(name: string, architecture: Architecture): string | undefined {
