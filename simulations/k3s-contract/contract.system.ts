@@ -149,7 +149,7 @@ describe.skipIf(!can)(`one server${why}`, () => {
     await first.kill()
     first.start('server', '--server', 'https://127.255.255.254:6443', ...serverFlags)
     await first.ready()
-    expect(first.output).toContain('cluster-init and server are ignored')
+    await first.says('cluster-init and server are ignored')
     expect((await first.members()).map((member) => member.name)).toEqual([name])
     await first.stop()
 
@@ -186,7 +186,7 @@ describe.skipIf(!can)(`a control plane${why}`, () => {
       )
       await a.api('/api/v1/nodes/c', { method: 'DELETE' })
       await until('c has a tombstone', () => existsSync(join(c.data, 'server/db/etcd/tombstone')))
-      expect(c.output).toContain('This node has been removed from the cluster - please restart k3s')
+      await c.says('This node has been removed from the cluster - please restart k3s')
       expect((await c.api('/readyz')).status).toBe(503)
       await c.stop()
       await a.voters(2)

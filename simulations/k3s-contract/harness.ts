@@ -84,7 +84,8 @@ export class Host {
     })
     this.output = ''
     child.stderr.setEncoding('utf8').on('data', (chunk: string) => (this.output += chunk))
-    this.#exit = new Promise((resolve) => child.once('exit', (code) => resolve(code)))
+    // At `exit`, the last of its output may still be in the pipe.
+    this.#exit = new Promise((resolve) => child.once('close', (code) => resolve(code)))
     this.#child = child
   }
 
