@@ -34,7 +34,7 @@ function translated(
 const ofNetwork = (text: string): ReturnType<typeof translated> => translated({ 'network-config': text })
 const mac = 'bc:24:11:00:00:01'
 const fixed =
-  '[Network] LinkLocalAddressing=ipv6 IPv6AcceptRA=yes Address=192.0.2.10/24 DNS=192.0.2.53 LLMNR=no [Route] Destination=0.0.0.0/0 Gateway=192.0.2.1'
+  '[Network] LinkLocalAddressing=ipv6 IPv6AcceptRA=yes Address=192.0.2.10/24 DNS=192.0.2.53 LLMNR=no [IPv6AcceptRA] RouteMetric=1000 [Route] Destination=0.0.0.0/0 Gateway=192.0.2.1'
 
 describe('Proxmox', () => {
   it('with NoCloud', () => {
@@ -157,9 +157,12 @@ it.each([
 
 it('prefers the router of the first card, unless the file has metrics', () => {
   const files = ofNetwork(`version: 2
-ethernets: {a: {dhcp4: true}, b: {dhcp4: true, dhcp4-overrides: {use-dns: false}}, c: {dhcp4: true, dhcp4-overrides: {route-metric: 5}}}`)
-  const metrics = ['a', 'b', 'c'].map((name) => files[`${name}.network`]?.match(/(?<=RouteMetric=)\d+/g))
-  expect(metrics).toEqual([null, ['1025', '1025'], ['5', '1026']])
+ethernets: {a: {dhcp4: true}, b: {dhcp4: true, dhcp4-overrides: {use-dns: false}}, c: {dhcp4: true, dhcp4-overrides: {route-metric: 200}},
+  d: {addresses: [192.0.2.10/24], gateway4: 192.0.2.1, gateway6: 'fe80::1'}}`)
+  const metrics = ['a', 'b', 'c', 'd'].map((name) =>
+    files[`${name}.network`]?.match(/(?<=Metric=)\d+/g)?.join(' '),
+  )
+  expect(metrics).toEqual(['100 1000', '101 1001', '200 1002', '1003 3 903'])
 })
 
 it("reads a user's fields with hyphens as cloud-init does", () => {

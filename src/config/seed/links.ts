@@ -134,8 +134,11 @@ function hasAddresses({ dhcp4, dhcp6, acceptsRa, addresses = [] }: Link): boolea
   return Boolean(dhcp4 ?? dhcp6 ?? acceptsRa) || addresses.length > 0
 }
 
-/** What networkd gives the routes that it learns. Between two of equal metric, chance would decide. */
-const usualMetric = 1_024
+/**
+ * Metrics of the first link's routes. Each further link adds one, or chance would decide. They are below those of cards
+ * that the description does not name. IPv4 has netplan's, on which a file relies that gives only its spare link a metric.
+ */
+const metrics = { static4: 0, dhcp4: 100, static6: 900, advertised: 1_000 } as const
 
 /**
  * @param uppers the links that are made of this one
@@ -146,7 +149,9 @@ function networkOf(link: Link, cards: readonly string[], uppers: readonly Link[]
   const namesOf = (kind: Link['kind']): string[] =>
     uppers.filter((each) => each.kind === kind).map(({ name }) => name)
   const isUsed = hasAddresses(link)
-  const metric = rank > 0 ? usualMetric + rank : undefined
+  const acceptsRa = isUsed && (link.acceptsRa ?? true)
+  const metricOf = (source: keyof typeof metrics): number | undefined =>
+    metrics[source] + Math.max(0, rank) || undefined
   const sections = [
     section('Match', matchOf(link, cards)),
     section('Link', {
@@ -157,7 +162,7 @@ function networkOf(link: Link, cards: readonly string[], uppers: readonly Link[]
     section('Network', {
       DHCP: dhcp4 ? (dhcp6 ? 'yes' : 'ipv4') : dhcp6 && 'ipv6',
       LinkLocalAddressing: dhcp4 && addresses.length === 0 ? 'yes' : isUsed ? 'ipv6' : 'no',
-      IPv6AcceptRA: isUsed && (link.acceptsRa ?? true),
+      IPv6AcceptRA: acceptsRa,
       Address: addresses,
       DNS: isUsed ? [...new Set(link.dns)] : undefined,
       LLMNR: false,
@@ -171,10 +176,10 @@ function networkOf(link: Link, cards: readonly string[], uppers: readonly Link[]
           ClientIdentifier: 'mac',
           UseMTU: link.mtu === undefined,
           ...dhcp4,
-          RouteMetric: dhcp4['RouteMetric'] ?? metric,
+          RouteMetric: dhcp4['RouteMetric'] ?? metricOf('dhcp4'),
         })
       : '',
-    section('IPv6AcceptRA', { RouteMetric: metric }),
+    acceptsRa ? section('IPv6AcceptRA', { RouteMetric: metricOf('advertised') }) : '',
     section('DHCPv6', dhcp6 ?? {}),
     ...(link.routes ?? []).map(({ to, via, more }) =>
       section('Route', {
@@ -187,6 +192,7 @@ function networkOf(link: Link, cards: readonly string[], uppers: readonly Link[]
         // Hosters give out single addresses, and a gateway outside of them.
         GatewayOnLink: via !== undefined && !isWithin(via, addresses) ? true : undefined,
         ...more,
+        Metric: more?.['Metric'] ?? metricOf((via ?? to).includes(':') ? 'static6' : 'static4'),
       }),
     ),
     ...(link.rules ?? []).map((rule) => section('RoutingPolicyRule', rule)),
