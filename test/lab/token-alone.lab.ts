@@ -9,56 +9,53 @@ import { operatorKeyOf } from '../../src/lab/operator.ts'
 import type { PlaceLayout } from '../../src/lab/places.ts'
 import { silentPairs, until, withLab } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { hasKubo, type KuboServers, startKubo } from './support/kubo.ts'
+import { type KuboServers, startKubo } from './support/kubo.ts'
 import { mappingsOf, startMiniupnpd, startStun } from './support/miniupnpd.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 const waitMs = 120_000 * timeFactor
 
-describe.skipIf(isSkipped || !hasKubo)(
-  `the token alone${skipNote}${hasKubo ? '' : ' (SKIPPED: no Kubo)'}`,
-  () => {
-    it('finds a member behind 1:1 NAT, and says what it waits for until then', () =>
-      withDht(
-        'cloud',
-        [{ kind: 'cloud' }, { kind: 'nat' }, { kind: 'symmetric-nat' }],
-        '',
-        async (lab, kubo) => {
-          await lab.start('h2')
-          await until(lab, 'h2 reports the search', 120, (said) =>
-            (said.get('h2')?.waiting[0]?.message ?? '').includes(
-              'The public DHT has no address of this network yet.',
-            ),
-          )
-          await becomeOneCluster(lab, kubo)
-        },
-      ))
-
-    it('finds a member whose router maps its ports', () =>
-      withDht(
-        'mapped',
-        [{ kind: 'nat' }, { kind: 'nat' }],
-        '  listen: { port_mapping: true }\n',
-        async (lab, kubo) => {
-          await startMiniupnpd(lab, 'p1', 'upnp-2', await startStun(lab, 'server'))
-          await becomeOneCluster(lab, kubo)
-          expect(await mappingsOf(lab, 'p1')).toHaveLength(3)
-          await lab.stop('h1')
-          expect(await mappingsOf(lab, 'p1')).toEqual([])
-        },
-      ))
-
-    it('finds a relay, if no member is reachable', () =>
-      withDht('relay', [{ kind: 'symmetric-nat' }, { kind: 'symmetric-nat' }], '', async (lab, kubo) => {
-        const [config, keys] = ['config.yaml', 'relay.keys'].map((name) => join(lab.state.directory, name))
-        writeFileSync(keys!, (await lab.exec('h1', ['muster', 'relay', 'key', '--config', config!])).stdout)
-        const flags = ['--keys', keys!, '--dht', 'public', '--dht-bootstrap', kubo.addresses[1]!]
-        const relay = await lab.spawn('server', ['muster', 'relay', ...flags])
-        await relay.printed('advertised 198.51.100.202:443', waitMs)
+describe.skipIf(isSkipped)(`the token alone${skipNote}`, () => {
+  it('finds a member behind 1:1 NAT, and says what it waits for until then', () =>
+    withDht(
+      'cloud',
+      [{ kind: 'cloud' }, { kind: 'nat' }, { kind: 'symmetric-nat' }],
+      '',
+      async (lab, kubo) => {
+        await lab.start('h2')
+        await until(lab, 'h2 reports the search', 120, (said) =>
+          (said.get('h2')?.waiting[0]?.message ?? '').includes(
+            'The public DHT has no address of this network yet.',
+          ),
+        )
         await becomeOneCluster(lab, kubo)
-      }))
-  },
-)
+      },
+    ))
+
+  it('finds a member whose router maps its ports', () =>
+    withDht(
+      'mapped',
+      [{ kind: 'nat' }, { kind: 'nat' }],
+      '  listen: { port_mapping: true }\n',
+      async (lab, kubo) => {
+        await startMiniupnpd(lab, 'p1', 'upnp-2', await startStun(lab, 'server'))
+        await becomeOneCluster(lab, kubo)
+        expect(await mappingsOf(lab, 'p1')).toHaveLength(3)
+        await lab.stop('h1')
+        expect(await mappingsOf(lab, 'p1')).toEqual([])
+      },
+    ))
+
+  it('finds a relay, if no member is reachable', () =>
+    withDht('relay', [{ kind: 'symmetric-nat' }, { kind: 'symmetric-nat' }], '', async (lab, kubo) => {
+      const [config, keys] = ['config.yaml', 'relay.keys'].map((name) => join(lab.state.directory, name))
+      writeFileSync(keys!, (await lab.exec('h1', ['muster', 'relay', 'key', '--config', config!])).stdout)
+      const flags = ['--keys', keys!, '--dht', 'public', '--dht-bootstrap', kubo.addresses[1]!]
+      const relay = await lab.spawn('server', ['muster', 'relay', ...flags])
+      await relay.printed('advertised 198.51.100.202:443', waitMs)
+      await becomeOneCluster(lab, kubo)
+    }))
+})
 
 function withDht(
   name: string,

@@ -110,6 +110,19 @@ export function provideHelm(): Promise<string> {
   return fromCondaForge('helm', 'kubernetes-helm', '4.2.0')
 }
 
+/** Path of Kubo, the reference implementation of IPFS. */
+export function provideKubo(): Promise<string> {
+  return fromCondaForge('ipfs', 'kubo', '0.40.1')
+}
+
+export function provideCosign(): Promise<string> {
+  return fromCondaForge('cosign', 'cosign', '3.0.4')
+}
+
+export function provideSpdxTools(): Promise<string> {
+  return fromCondaForge('pyspdxtools', 'spdx-tools', '0.8.5')
+}
+
 async function fromCondaForge(name: string, packageName: string, version: string): Promise<string> {
   const prefix = cacheDirectory(`${name}-${version}`)
   const program = join(prefix, 'bin', name)

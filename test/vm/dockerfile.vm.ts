@@ -12,6 +12,7 @@ import { forwardedAddress } from '../../src/lab/vm/qemu.ts'
 import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
 import { startRegistry, type TestRegistry } from '../support/registry.ts'
 import { timeFactor } from '../support/time-factor.ts'
+import { provideCosign, provideSpdxTools } from '../support/tools.ts'
 import { buildahEnvironment, provideDebian, stepsOfPage } from './support/containers.ts'
 import { reached, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
@@ -19,7 +20,7 @@ import { readSlots, runningVersion } from './support/slots.ts'
 import { freePort } from '../../src/lab/vm/free-port.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
-const tools = ['buildah', 'docker-registry', 'skopeo', 'socat', 'cosign', 'pyspdxtools']
+const tools = ['buildah', 'docker-registry', 'skopeo', 'socat']
 const lacking = tools.filter((tool) => spawnSync('which', [tool]).status !== 0)
 const needs = lacking.length === 0 ? '' : ` (SKIPPED: needs ${lacking.join(', ')})`
 const steps = stepsOfPage('guides/dockerfile.md')
@@ -125,7 +126,8 @@ muster() {
   await shell(`cp -r ${registry.dockerConfig} docker
 ssh-keygen -q -t ed25519 -N '' -f login
 printf '#!/bin/sh\\nexec %s ${options} "$@"\\n' "$(command -v ssh)" >ssh
-install -D ssh bin/ssh`)
+install -D ssh bin/ssh
+ln -s ${await provideCosign()} ${await provideSpdxTools()} bin`)
   return shell
 }
 

@@ -1,12 +1,9 @@
-import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { hostDevice } from '../../../src/lab/addresses.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import { timeFactor } from '../../support/time-factor.ts'
-
-/** Whether Kubo is installed. conda-forge has it: `micromamba create -p DIR -c conda-forge kubo`. */
-export const hasKubo: boolean = spawnSync('sh', ['-c', 'command -v ipfs']).status === 0
+import { provideKubo } from '../../support/tools.ts'
 
 /** Servers of the public DHT's protocol. */
 export interface KuboServers {
@@ -26,6 +23,7 @@ export interface KuboServers {
  * connected to each other by such addresses on the loopback device.
  */
 export async function startKubo(lab: Lab, machine: string, count: number): Promise<KuboServers> {
+  const program = await provideKubo()
   const { address } = lab.locate(machine)
   const must = async (command: readonly string[]): Promise<string> => {
     const { code, stdout, stderr } = await lab.exec(machine, command, '', { timeoutMs: 60_000 * timeFactor })
@@ -35,7 +33,7 @@ export async function startKubo(lab: Lab, machine: string, count: number): Promi
   const servers = await Promise.all(
     Array.from({ length: count }, async (_, at) => {
       const [path, port, inner] = [join(lab.state.directory, `kubo${at}`), 4_001 + at, `2001:db8::${at + 1}`]
-      const ipfs = ['env', `IPFS_PATH=${path}`, 'IPFS_TELEMETRY=off', 'ipfs']
+      const ipfs = ['env', `IPFS_PATH=${path}`, 'IPFS_TELEMETRY=off', program]
       await must(['ip', 'address', 'add', `${inner}/128`, 'dev', 'lo'])
       await must([...ipfs, 'init', '--empty-repo', '--profile=autoconf-off'])
       const made = JSON.parse(readFileSync(join(path, 'config'), 'utf8')) as { Identity: { PeerID: string } }
