@@ -41,7 +41,7 @@ export async function writeOwnerIso(base: OpenBase, output: string, owner: Owner
     // A leftover file would keep its permissions.
     await rm(part, { force: true })
     await using file = await open(part, 'wx+', 0o600)
-    await copyVerified(base, file, owner)
+    const { flushed } = await copyVerified(base, file, owner)
     await owner.check(part)
     const media = openMedia(part)
     const manifest = fillEntries(base, media, file.fd, owner)
@@ -57,12 +57,18 @@ export async function writeOwnerIso(base: OpenBase, output: string, owner: Owner
       if (bytes !== content.length) throw unusable(base.name, `its ${name} needs another version of muster`)
       writeAll(file.fd, content, offset)
     }
+    await flushed
     await file.sync()
     return manifest
   })
 }
 
-async function copyVerified(base: OpenBase, file: FileHandle, { signal, onProgress }: Owner): Promise<void> {
+/** The disk goes on writing while the caller works. Linux reports a failed write only once, so `flushed` must be awaited. */
+async function copyVerified(
+  base: OpenBase,
+  file: FileHandle,
+  { signal, onProgress }: Owner,
+): Promise<{ flushed: Promise<unknown> }> {
   const { name, header } = base
   const hash = createHash('sha256')
   let [bytes, flushed] = [0, Promise.resolve()]
@@ -77,12 +83,14 @@ async function copyVerified(base: OpenBase, file: FileHandle, { signal, onProgre
     onProgress?.(bytes / header.bytes)
     if (bytes % flushBytes >= chunk.length) continue
     flushed = flushed.then(() => file.datasync())
-    // Reported after the loop.
     flushed.catch(() => undefined)
   }
-  await flushed
   if (bytes < header.bytes) throw unusable(name, `it is truncated: ${header.bytes - bytes} bytes are missing`)
   if (hash.digest('hex') !== header.sha256) throw unusable(name, 'its content does not match its signature')
+  // The last flush starts at once: the caller may not yield for a while.
+  const all = Promise.all([flushed, file.datasync()])
+  all.catch(() => undefined)
+  return { flushed: all }
 }
 
 /** An entry's os-release and command line lie within so many bytes before its blank. */
