@@ -95,7 +95,7 @@ describe('muster connect', () => {
 
   scenario('carries the Kubernetes API and ssh', async () => {
     const kubeconfig = await onLaptop('muster', '--host', 'h2.muster.internal', 'kubeconfig')
-    expect(kubeconfig).toBe(readFileSync(file('run/kubeconfig'), 'utf8'))
+    expect(parse(kubeconfig)).toEqual(parse(readFileSync(file('run/kubeconfig'), 'utf8')))
     expect(await onLaptop(process.execPath, '-e', listNodes, JSON.stringify(parse(kubeconfig)))).toContain(
       'NodeList',
     )
