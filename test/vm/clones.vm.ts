@@ -10,6 +10,7 @@ import { shortListening } from '../../src/lab/cloud-config.ts'
 import { etcdPatience, patience } from '../../src/lab/vm/up.ts'
 import { testImageKey } from '../support/image-key.ts'
 import { proxmoxSeed } from '../support/seed.ts'
+import { watchConsole } from './support/console.ts'
 import { isoOf } from './support/images.ts'
 import { mustExec, reached, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
@@ -79,6 +80,7 @@ it.skipIf(isSkipped)(`two clones of a template form a cluster${skipNote}`, async
         await lab.start(name, {
           disk: clone(at('out/muster.qcow2'), name, index === 1 ? '16G' : '100G'),
           seed,
+          chipset: index === 1 ? 'q35' : 'pc',
         })
       }
       const machines = await reached(lab, 'active', 400)
@@ -96,17 +98,18 @@ cat /etc/machine-id /etc/ssh/ssh_host_ed25519_key.pub; systemctl --failed --no-l
       expect([Number(one[5]) < 16, Number(two[5]) > 80, one.length]).toEqual([true, true, 8])
       expect(one.slice(6).filter((line) => two.includes(line))).toEqual([])
 
+      await mustExec(lab, 'm2', ['bootctl', 'set-oneshot', 'muster-recovery.efi'])
       for (const name of ['m1', 'm2']) await mustExec(lab, name, ['sync'])
       await lab.cutAll()
       await lab.start('m1', { disk: clone(at('m1.qcow2'), 'same', '16G') })
-      await lab.start('m2', { disk: clone(at('m1.qcow2'), 'copy', '16G') })
-      await vmUntil(
-        lab,
-        'the copy refuses',
-        120,
-        () => lab.console('m2').includes('cloned after its first boot') || undefined,
-      )
-      await lab.cut('m2')
+      for (const slot of ['muster-recovery', 'muster-a']) {
+        const shows = watchConsole(lab, 'm2')
+        await lab.start('m2', { disk: clone(at('m1.qcow2'), 'copy', '16G') })
+        expect(await shows(/ERR_CLONED_DISK|handing over/)).toMatch(
+          new RegExp(`${slot} of .*ERR_CLONED_DISK`, 's'),
+        )
+        await lab.cut('m2')
+      }
       await vmUntil(
         lab,
         'the original has its address',

@@ -49,8 +49,10 @@ export function dataDisksOf(
 export interface StartOptions {
   /** Disk as `nbd+unix:///?socket=PATH` or a `.qcow2` file; default: the machine's own file. */
   readonly disk?: string
-  /** A NoCloud volume or a config drive, in a SATA CD drive. */
+  /** A NoCloud volume or a config drive, in a CD drive of the chipset: SATA, or IDE on `pc`. */
   readonly seed?: string
+  /** `pc` is the i440fx, Proxmox's default. */
+  readonly chipset?: 'q35' | 'pc'
   /** File of an additional disk, which the kernel finds before the machine's own. */
   readonly otherDisk?: string
   /** Files of more disks, which the kernel finds in this order. Each has its file name as its serial number. */
@@ -113,7 +115,7 @@ export function qemuArguments(
   return [
     ...['-name', machine.name, '-uuid', machine.uuid],
     ...['-nodefaults', '-no-user-config', '-display', 'none'],
-    ...boardArguments(settings),
+    ...boardArguments(settings, special),
     ...(settings.isSecure ? secureArguments(paths) : []),
     ...(oemString === undefined ? [] : ['-smbios', options({ type: '11', value: oemString })]),
     ...['-smp', '1', '-m', String(settings.memoryMiB)],
@@ -176,11 +178,14 @@ export function qemuArguments(
   ]
 }
 
-function boardArguments({ architecture, accelerator, isSecure }: MachineSettings): string[] {
+function boardArguments(
+  { architecture, accelerator, isSecure }: MachineSettings,
+  { chipset = 'q35' }: StartOptions,
+): string[] {
   const board =
     architecture === 'aarch64'
       ? ['-machine', 'virt,gic-version=max']
-      : ['-vga', 'std', '-machine', isSecure ? 'q35,smm=on' : 'q35']
+      : ['-vga', 'std', '-machine', isSecure ? 'q35,smm=on' : chipset]
   return [...board, ...acceleratorArguments(accelerator, architecture)]
 }
 

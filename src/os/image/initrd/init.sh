@@ -79,6 +79,19 @@ load_drivers() {
   [ -z "$new" ] || modprobe -b -a $new 2>/dev/null
 }
 
+# OVMF leaves the IDE channels of QEMU's i440fx off unless it boots from them, and Linux then skips them. By default,
+# Proxmox attaches its cloud-init drive there.
+enable_ide() {
+  ide=/sys/bus/pci/devices/0000:00:01.1
+  grep -qs '^pci:v00008086d00007010sv00001AF4' $ide/modalias || return 0
+  # A driver that is built into the kernel has probed already.
+  [ ! -e $ide/driver ] || echo ${ide##*/} >$ide/driver/unbind
+  # The top bit of each channel's timing register.
+  for offset in 65 67; do printf '\200' | dd of=$ide/config bs=1 seek=$offset conv=notrunc 2>/dev/null; done
+  echo ${ide##*/} >/sys/bus/pci/drivers_probe
+}
+
+enable_ide
 modprobe -a $(cat /etc/muster/modules) 2>/dev/null
 # dm-verity keeps the SHA-256 driver that is loaded when it is set up. The processor's SHA instructions are ten times as
 # fast as plain code. Vector instructions gain little, and under emulation take two and a half times as long.
