@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { timeFactor } from '../support/time-factor.ts'
 import { isoOf } from './support/images.ts'
-import { mustExec, reached, withVms } from './support/machines.ts'
+import { withInstalledVms } from './support/installed-lab.ts'
+import { mustExec, reached } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { becomesGood } from './support/slots.ts'
 
@@ -14,9 +15,9 @@ const ca = '/var/lib/rancher/k3s/server/tls/server-ca.crt'
 it.skipIf(isSkipped)(
   `one machine restores a backup with new keys${skipNote}`,
   async () => {
-    await withVms({ name: 'restore', nodes: 1, iso: isoOf('a') }, async (lab) => {
+    await withInstalledVms({ name: 'restore', nodes: 1, iso: isoOf('a') }, async (lab) => {
       const shell = (line: string): Promise<string> => mustExec(lab, 'm1', ['sh', '-c', line], 300)
-      await becomesGood(lab, 'm1', 'a', 2)
+      await becomesGood(lab, 'm1', 'a', 1)
       await reached(lab, 'active', 300)
       const input = readFileSync(join(lab.state.directory, 'operator.key'), 'utf8')
       await lab.exec('m1', ['sh', '-c', 'umask 077; cat >/run/operator.key'], { input })
