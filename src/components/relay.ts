@@ -4,7 +4,7 @@ import { selfSigned } from '../adapters/k3s/self-signed.ts'
 import { linkPath } from '../adapters/libp2p/relay-protocol.ts'
 import { startLinkRelay } from '../adapters/libp2p/relay-server.ts'
 import type { Logger } from '../adapters/log.ts'
-import { clampMss } from '../adapters/tun/clamp-mss.ts'
+import { bindClamped } from '../adapters/tun/clamped-socket.ts'
 import { startFrameRelay } from '../adapters/tun/frame-relay.ts'
 import { errorText, MusterError } from '../errors/index.ts'
 import { serveWebSockets } from '../system/web-socket.ts'
@@ -43,7 +43,7 @@ export async function startRelay(init: RelayInit): Promise<{ stop(): Promise<voi
     const frames = await startFrameRelay({ port, relayKeys, bytesPerSecond })
     running.defer(() => frames.stop())
     const server = await serveWebSockets({
-      port,
+      listen: { fd: bindClamped(port) },
       tls,
       paths: {
         [linkPath]: (stream, from) => links.accept(stream, from),
@@ -54,7 +54,6 @@ export async function startRelay(init: RelayInit): Promise<{ stop(): Promise<voi
       handshakeTimeoutMs,
     })
     running.defer(() => server.stop())
-    clampMss(server.listener)
     if (init.dhtBootstrap !== undefined) {
       const { PublicDht } = await import('../adapters/libp2p/public-dht.ts')
       const dht = new PublicDht({

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http'
 import { createServer } from 'node:https'
 import { connect, isIP, isIPv6 } from 'node:net'
-import type { AddressInfo, Server, Socket } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { connect as connectTls } from 'node:tls'
 import { WebSocket, WebSocketServer } from 'ws'
@@ -114,10 +114,8 @@ function streamOf(webSocket: WebSocket): Duplex {
 }
 
 export interface WebSocketServerInit {
-  /** 0 takes any free one. */
-  readonly port: number
-  /** Default: all addresses. */
-  readonly host?: string | undefined
+  /** An address, or a bound socket. Port 0 takes any free one. */
+  readonly listen: HostAndPort | { readonly fd: number }
   /** In PEM. */
   readonly tls: { readonly cert: string; readonly key: string }
   /** What takes the streams of each path. */
@@ -132,7 +130,7 @@ export interface WebSocketServerInit {
 /** Serves WebSockets over TLS, and answers every other request with 404. Rejects with the error of `listen`. */
 export async function serveWebSockets(
   init: WebSocketServerInit,
-): Promise<{ readonly port: number; readonly listener: Server; stop(): Promise<void> }> {
+): Promise<{ readonly port: number; stop(): Promise<void> }> {
   const webSockets = new WebSocketServer({ ...socketOptions, noServer: true, clientTracking: false })
   const server = createServer({ ...init.tls, noDelay: true }, (_request, response) =>
     response.writeHead(404, { connection: 'close' }).end(),
@@ -170,11 +168,10 @@ export async function serveWebSockets(
     })
   })
   await new Promise<void>((resolve, reject) => {
-    server.on('error', reject).listen({ port: init.port, host: init.host }, resolve)
+    server.on('error', reject).listen(init.listen, resolve)
   })
   return {
     port: (server.address() as AddressInfo).port,
-    listener: server,
     stop: async () => {
       const closed = new Promise((resolve) => server.close(resolve))
       for (const socket of sockets) socket.destroy()

@@ -16,8 +16,7 @@ const direct = { signal: new AbortController().signal, environment: {} }
 
 async function echoServer(limits: { handshakeTimeoutMs?: number; pendingPerHostMax?: number } = {}) {
   const server = await serveWebSockets({
-    host,
-    port: 0,
+    listen: { host, port: 0 },
     tls: { cert, key },
     paths: { '/echo': (stream) => void stream.pipe(stream) },
     connectionsMax: 16,
