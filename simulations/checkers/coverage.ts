@@ -137,6 +137,8 @@ export const coverageNames = [
   'roll-out waits for a machine',
   'roll-out stopped by order',
   'image came from a channel',
+  'image came from Kubernetes',
+  'machine rebooted for a restart',
   ...disasterNames,
   ...clockNames,
   'real keys and bytes',

@@ -11,6 +11,8 @@ export interface Requirement {
 
 const rollOuts: readonly CoverageName[] = [
   'image came from a channel',
+  'image came from Kubernetes',
+  'machine rebooted for a restart',
   'image proved itself',
   'image taken back',
   'configuration proved itself',

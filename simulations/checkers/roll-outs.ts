@@ -22,8 +22,10 @@ export function rolloutSettings(one: Rollout | RolloutStatement | undefined): un
     isPaused = false,
     without = [],
     channel = null,
+    restart = null,
+    ignoresHoldsIn = null,
   } = one ?? {}
-  return [image, config, pace, isPaused, without.toSorted(), channel]
+  return [image, config, pace, isPaused, without.toSorted(), channel, restart, ignoresHoldsIn]
 }
 
 /** Whether these settings let their channel bring this image. The simulator's versions are plain numbers. */
@@ -77,7 +79,7 @@ export function rolloutViolations(before: ClusterPlan, after: ClusterPlan): read
   if (given.length === 0) return findings
   if (failed.length > 0) findings.push(['S25', 'somebody gets a turn after a failure'])
   if (is.isPaused) findings.push(['S25', 'somebody gets a turn while the roll-out is paused'])
-  if (is.image === null && is.config === null)
+  if (is.image === null && is.config === null && is.restart?.imageId !== '')
     findings.push(['S25', 'somebody gets a turn, and nothing is rolled out'])
   return findings
 }
@@ -161,7 +163,11 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
         for (const { nodeId, number } of plan.body.rollout?.turns ?? []) issued.add(`${nodeId} ${number}`)
         checkLeases(plan)
         if (plan.body.evidence.some(({ statement }) => statement.kind === 'release'))
-          coverage.count('image came from a channel')
+          coverage.count(
+            plan.body.rollout?.channel?.isDelegated
+              ? 'image came from Kubernetes'
+              : 'image came from a channel',
+          )
       }
     },
     fault: (fault) => {
@@ -177,8 +183,10 @@ export function rolloutChecker(world: () => World, violations: Violations, cover
       if (what === 'restarts' || what === 'goes down') checkRestart(machine, turn)
       if (what === 'restarts') restarting.add(index)
       if (what === 'proves itself') restarting.delete(index)
-      if (what === 'restarts' && parts.length > 1) coverage.count('image and configuration in one restart')
+      if (what === 'restarts' && parts.filter(({ kind }) => kind !== 'restart').length > 1)
+        coverage.count('image and configuration in one restart')
       for (const { kind } of parts) {
+        if (kind === 'restart' && what === 'goes down') coverage.count('machine rebooted for a restart')
         const noun = kind === 'image' ? kind : 'configuration'
         if (what === 'proves itself') coverage.count(`${noun} proved itself`)
         if (what === 'falls back') coverage.count(`${noun} taken back`)

@@ -4,7 +4,7 @@ import { levelMax } from '../../src/core/model/level.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import { planHash } from '../../src/core/model/plan-hash.ts'
 import type { Release, ReleaseState, Rollout } from '../../src/core/model/rollout.ts'
-import { rolloutOf } from '../../src/core/model/rollout.ts'
+import { heldBy, rolloutOf } from '../../src/core/model/rollout.ts'
 import { stepWith } from '../../src/core/node/reboot-step.ts'
 import { judge } from '../../src/core/planner/judge.ts'
 import type { RolloutChange } from '../../src/core/planner/rollout.ts'
@@ -178,6 +178,10 @@ function* steps(rules: LeaseRules, world: World, index: number): Generator<Step<
   // The others cannot miss it now, or could not for too long.
   for (const isLate of [false, true])
     yield { label: `${id} waits`, state: become(settled(rules, world, server, { canGo: false, isLate })) }
+  yield {
+    label: `${id} is held`,
+    state: become(settled(rules, world, server, { canGo: true, detail: heldBy })),
+  }
   if (told !== undefined)
     yield { label: `${id} hears its system`, state: become({ heard: told, told: undefined }) }
   const word: Word = { ...intent, turn: state === 'ready' ? intent.turn : null, state: toldAs(rules, state) }
@@ -203,13 +207,17 @@ function settled(
   rules: LeaseRules,
   world: World,
   server: Server,
-  { canGo, isLate = false }: { readonly canGo: boolean; readonly isLate?: boolean },
+  {
+    canGo,
+    isLate = false,
+    detail = '',
+  }: { readonly canGo: boolean; readonly isLate?: boolean; readonly detail?: string },
 ): Partial<Server> {
   const { body } = world.plans[server.plan] as ClusterPlan
   const rollout: Rollout = rolloutOf(body)
   const { id, heard, told, ended, intent } = server
   const turn = rollout.turns.find(({ nodeId }) => nodeId === id)?.number
-  const report = heard && { ...heard, detail: '', check: null }
+  const report = heard && { ...heard, detail, check: null }
   const allowedIn = rules.without === 'answered-intents' ? -1 : 0
   const step =
     turn === undefined || turn === ended

@@ -9,7 +9,7 @@ import { drawClasses } from './fault-classes.ts'
 import { withPlaces } from './places.ts'
 import type { Fault, Plan, Trial, Unlike } from './plan.ts'
 import { trials } from './plan.ts'
-import { rollOuts, withChannel, withConfigurations } from './roll-outs.ts'
+import { rollOuts, withChannel, withConfigurations, withKubernetes } from './roll-outs.ts'
 import { withPreviousRelease, withRecentRelease } from './upgrades.ts'
 
 /** What a plan is made from. */
@@ -119,6 +119,7 @@ export function generatePlan(options: GenerateOptions): Plan {
   if (preset === 'witness' && nodes > 1) plan = { ...plan, unlike: [{ node: nodes - 1, witness: true }] }
   if (has('configs')) plan = withConfigurations(plan, draw('configs'))
   if (has('channel')) plan = withChannel(plan, draw('channel'))
+  if (has('roll-out') && draw('has-kubernetes').unit() < 0.5) plan = withKubernetes(plan, draw('kubernetes'))
   if (plan.admission === 'voucher' && has('short-voucher'))
     plan = withShortVoucher(plan, draw('short-voucher'))
   if (plan.admission === 'voucher' && has('dated-voucher'))

@@ -196,7 +196,19 @@ export const faultSchema = z.discriminatedUnion('kind', [
     kind: z.literal('roll-out'),
     at: ms,
     node,
-    how: z.enum(['image', 'config', 'pause', 'resume', 'abort', 'push']),
+    how: z.enum([
+      'image',
+      'config',
+      'pause',
+      'resume',
+      'abort',
+      'push',
+      'restart',
+      'delegate',
+      'override',
+      'hold',
+      'unhold',
+    ]),
     /** With `image`: the site follows a channel from now on. `push` puts an image there, which this machine finds. */
     follows: z.boolean().optional(),
     /** With `push`: another key than the site's has signed the image. */

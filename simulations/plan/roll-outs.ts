@@ -64,6 +64,33 @@ export function withChannel(plan: Plan, random: Random): Plan {
   return { ...plan, faults: [...orders, ...pushes].toSorted((a, b) => a.at - b.at) }
 }
 
+/**
+ * The operator restarts all nodes, delegates, and overrides holds. Kubernetes holds machines, and not always lets them go.
+ * What it chooses reaches the core as a push does.
+ */
+export function withKubernetes(plan: Plan, random: Random): Plan {
+  const step = (
+    how: RollOut['how'],
+    from: number,
+    until: number,
+    node = random.below(plan.boots.length),
+  ): RollOut => ({
+    kind: 'roll-out',
+    at: Math.floor(random.between(from, until) * plan.horizonMs),
+    node,
+    how,
+  })
+  const holds = Array.from({ length: random.below(3) }, () => step('hold', 0, 0.7))
+  const groups = [
+    [step('restart', 0, 1)],
+    [step('delegate', 0, 0.5), { ...step('push', 0.5, 1), image: 7 + random.below(2) }],
+    [step('override', 0.5, 1)],
+    ...holds.map(({ node }) => [step('unhold', 0.7, 1, node)]),
+  ]
+  const more = [...holds, ...groups.filter(() => random.unit() < 0.6).flat()]
+  return { ...plan, faults: [...plan.faults, ...more].toSorted((a, b) => a.at - b.at) }
+}
+
 /** Every second image is good. The others fail on some machines, or on all. */
 function flawsOf(random: Random, nodes: number): NonNullable<RollOut['flaws']> {
   if (random.unit() < 0.5) return []

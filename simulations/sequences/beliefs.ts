@@ -31,6 +31,7 @@ export interface Beliefs {
   readonly hasWindow: boolean
   readonly without: readonly NodeId[]
   readonly followsChannel: boolean
+  readonly isDelegated: boolean
 }
 
 /** The command promises nothing about this belief. The owner looks it up afterwards. */

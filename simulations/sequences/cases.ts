@@ -37,6 +37,13 @@ const noFlags = { hasWindow: false, isWorkerExcluded: false }
 
 /** Sequences that once went wrong, each named for its fault, and those of the manual. */
 export const cases: readonly Sequence[] = [
+  fixed('from-kubernetes', { nodes: 2 },
+    { run: 'config apply, through Git', choices: { ...noFlags, hasWindow: true } },
+    { run: 'rollout delegate', choices: { isSuspended: true, isDeleted: true } },
+    { run: 'config apply, through Git', choices: noFlags },
+    { run: 'config apply, through Git', choices: noFlags },
+    { run: 'rollout restart', isRepeated: true, choices: { losesPower: true, isOverridden: true } },
+  ),
   fixed(
     'config-apply-resumes-a-paused-image',
     { nodes: 2 },

@@ -37,7 +37,8 @@ export async function observeNode({ site, keyFiles }: Owner, node: Machine): Pro
     isPaused: rollout.isPaused,
     hasWindow: rollout.pace.window !== null,
     without: plus(rollout.without),
-    followsChannel: rollout.channel !== undefined,
+    followsChannel: rollout.channel !== undefined && !rollout.channel.isDelegated,
+    isDelegated: rollout.channel?.isDelegated === true,
   }
 }
 

@@ -5,7 +5,7 @@ import { serversOf } from '../../src/core/planner/evidence.ts'
 import { scheduleOf } from '../../src/core/planner/schedule.ts'
 import type { CoverageName } from '../checkers/coverage.ts'
 import type { Machine } from '../world/machine.ts'
-import { partsOf } from '../world/systems.ts'
+import { type Part, partsOf } from '../world/systems.ts'
 import type { TrialOutcome, TrialTime } from './outcome.ts'
 import { notMade, waitUntil } from './outcome.ts'
 import type { TrialSite } from './site.ts'
@@ -73,7 +73,11 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
     isChanging: site.hasOpenChange,
   }
   const { next, wait } = scheduleOf(situation)
-  const parts = partsOf(rollout)
+  const { image, config, restart } = rollout
+  const isRestarted = (node: NodeId): boolean =>
+    restart?.imageId === (image?.id ?? '') && restart.nodes.includes(node)
+  const partsFor = (node: NodeId): readonly Part[] =>
+    partsOf({ image, config, ...(isRestarted(node) && { restart: restart!.at }) })
   const nameOf = (node: NodeId): string => assignments.find(({ nodeId }) => nodeId === node)?.name ?? node
   const placeOf = (node: NodeId): number | undefined => {
     const machine = site.holder(node)
@@ -82,10 +86,13 @@ function endOf(site: TrialSite, plan: ClusterPlan, rollout: Rollout): End {
   const isAway = (node: NodeId): boolean => placeOf(node) === undefined
   const isUnwell = (node: NodeId): boolean => !world.k3s.observe(placeOf(node) ?? -1).ready
   const lacks = (node: NodeId): boolean =>
-    parts.some(({ kind, id }) => world.systems.diskOf(placeOf(node) ?? -1).proven[kind] !== id)
+    partsFor(node).some(({ kind, id }) => world.systems.diskOf(placeOf(node) ?? -1).proven[kind] !== id)
   const cannotHave = (node: NodeId): boolean =>
     isAway(node) ||
-    parts.some((part) => !world.systems.canHave(placeOf(node) ?? -1, part, body.access?.banned ?? []))
+    world.systems.isHeld(site.holder(node)!) ||
+    partsFor(node).some(
+      (part) => !world.systems.canHave(placeOf(node) ?? -1, part, body.access?.banned ?? []),
+    )
   /** It waits for these, and for good reason. */
   const waits = (nodes: readonly NodeId[], isTrue: (node: NodeId) => boolean): End => {
     const innocent = nodes.filter((node) => !isTrue(node)).map(nameOf)

@@ -40,12 +40,15 @@ export class Releaser {
   /** Gives an order on this machine, and repeats it until it is accepted. */
   order(machine: Machine, fault: RollOut): void {
     if (fault.how === 'push') return this.#push(machine, fault)
+    if (fault.how === 'hold' || fault.how === 'unhold')
+      return this.#systems.hold(machine, fault.how === 'hold')
+    const level = ['restart', 'delegate', 'override'].includes(fault.how) ? 5 : 2
     const until = this.#timeline.now + insistsMs
     let last: RolloutStatement | undefined
     const ask = (): void => {
       if (this.accepted.some(({ order }) => order === last)) return
       const plan = machine.core?.glance().chain.newest?.plan
-      if (plan !== undefined && levelOf(plan.header) > 1 && this.#isThere(machine, fault))
+      if (plan !== undefined && levelOf(plan.header) >= level && this.#isThere(machine, fault))
         last = this.#give(machine, plan, changeOf(fault, plan, this.#keys.image.id))
       if (this.#timeline.now < until) this.#timeline.after(againMs, ask)
     }
@@ -105,11 +108,11 @@ export class Releaser {
 
 /** What the operator changes in the newest order. */
 function changeOf(
-  { how, image, workers, isChecked, follows }: RollOut,
+  { how, at, image, workers, isChecked, follows }: RollOut,
   { header, body }: ClusterPlan,
   key: string,
 ): Partial<RolloutSettings> {
-  const { failures, pace } = rolloutOf(body)
+  const { failures, pace, serial, image: current } = rolloutOf(body)
   const isFollowing = follows === true && levelOf(header) > 2
   const channel = isFollowing ? { reference: 'oci:os:stable', key, intervalSeconds: 5, after: '' } : undefined
   switch (how) {
@@ -129,7 +132,28 @@ function changeOf(
     case 'resume':
       return { isPaused: false, without: failures.map(({ nodeId }) => nodeId).toSorted() }
     case 'abort':
-      return { image: null, config: null, isPaused: false, without: [], channel: undefined }
+      return {
+        image: null,
+        config: null,
+        isPaused: false,
+        without: [],
+        channel: undefined,
+        restart: undefined,
+      }
+    case 'restart':
+      return {
+        restart: {
+          at: String(at),
+          imageId: current?.id ?? '',
+          nodes: body.assignments.map(({ nodeId }) => nodeId),
+        },
+      }
+    case 'delegate':
+      return { channel: { reference: 'oci:os', key, intervalSeconds: 5, after: '', isDelegated: true } }
+    case 'override':
+      return { ignoresHoldsIn: serial + 1 }
+    case 'hold':
+    case 'unhold':
     case 'push':
       return {}
   }

@@ -1,13 +1,9 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { Random } from '../../src/core/model/random.ts'
-import type {
-  ReleaseState,
-  RolloutSettings,
-  ShownCheck,
-  SystemIntent,
-  SystemReport,
-} from '../../src/core/model/rollout.ts'
+import type { ReleaseState, ShownCheck, SystemIntent, SystemReport } from '../../src/core/model/rollout.ts'
+import { heldBy } from '../../src/core/model/rollout.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
+import type { Releases } from '../../src/core/ports.ts'
 import type { Timeline } from '../kernel/timeline.ts'
 import type { Core } from './core.ts'
 import type { Machine } from './machine.ts'
@@ -36,17 +32,17 @@ const checkFailuresMax = 5
 /** The state of two parts is the first of their states in this list. */
 const statesByRank: readonly ReleaseState[] = ['refused', 'unable', 'getting', 'ready', 'done']
 
-/** An image or a configuration. */
+/** An image, a configuration, or a restart, which needs no download and no trial. */
 export interface Part {
-  readonly kind: 'image' | 'config'
+  readonly kind: 'image' | 'config' | 'restart'
   readonly id: string
 }
 
 /** What a rollout consists of. */
-export function partsOf(rollout: Pick<RolloutSettings, 'image' | 'config'>): readonly Part[] {
-  return (['image', 'config'] as const).flatMap((kind) => {
-    const release = rollout[kind]
-    return release === null ? [] : [{ kind, id: release.id }]
+export function partsOf(rollout: Releases): readonly Part[] {
+  return (['image', 'config', 'restart'] as const).flatMap((kind) => {
+    const id = kind === 'restart' ? rollout.restart : rollout[kind]?.id
+    return id === undefined ? [] : [{ kind, id }]
   })
 }
 
@@ -74,7 +70,7 @@ export interface SystemDisk {
   readonly refused: readonly string[]
 }
 
-const empty: Slots = { image: '', config: '' }
+const empty: Slots = { image: '', config: '', restart: '' }
 const freshDisk: SystemDisk = { proven: empty, ready: empty, trial: undefined, refused: [] }
 
 /** What a system does about its images. */
@@ -130,6 +126,7 @@ export class Systems {
   readonly #flaws = new Map<string, ImageViolation>()
   /** By machine and node. */
   readonly #fallenBack = new Set<string>()
+  readonly #held = new Set<number>()
 
   constructor(around: SystemSurroundings) {
     this.#around = around
@@ -147,6 +144,20 @@ export class Systems {
   /** The disk holds this from now on; undefined: it was emptied, and muster installed anew. */
   replaceDisk(machine: number, disk: SystemDisk = freshDisk): void {
     this.#disks.set(machine, disk)
+  }
+
+  /** Kubernetes holds this machine's reboot, or lets it go. */
+  hold(machine: Machine, isHeld: boolean): void {
+    if (isHeld) this.#held.add(machine.index)
+    else this.#held.delete(machine.index)
+    const process = this.#processes.get(machine.index)
+    if (process !== undefined && process.core === machine.core) this.want(machine, process.intent)
+  }
+
+  isHeld({ index, core, release }: Machine): boolean {
+    if (!this.#held.has(index) || release !== 'current') return false
+    const rollout = core?.glance().chain.newest?.plan.body.rollout
+    return rollout?.ignoresHoldsIn !== rollout?.serial
   }
 
   /** An image that the operator brings will have this flaw on a machine. */
@@ -184,7 +195,8 @@ export class Systems {
   start(machine: Machine): number {
     const { index } = machine
     const { trial } = this.diskOf(index)
-    if (trial === undefined) return 0
+    if (trial?.parts.length === 0) this.#change(index, { trial: undefined })
+    if (trial === undefined || trial.parts.length === 0) return 0
     const isHanging = this.#isFlawed(index, trial.parts, 'hangs')
     if (trial.starts >= (isHanging ? 1 : startsMax)) {
       this.#fallBack(index, trial.parts)
@@ -252,8 +264,9 @@ export class Systems {
       if (process.missingMs <= 0) this.#store(machine.index, available)
     }
     const state = this.#stateOf(machine.index, parts)
-    if (intent.turn !== process.turn) {
-      process.turn = state === 'ready' ? intent.turn : null
+    const turn = this.isHeld(machine) ? null : intent.turn
+    if (turn !== process.turn) {
+      process.turn = state === 'ready' ? turn : null
       process.drainedAt = now + this.#around.random.between(...drainMs)
     } else if (process.turn !== null && now >= process.drainedAt) {
       process.restartsInto = parts
@@ -271,7 +284,8 @@ export class Systems {
   /** Tells the core how far the system is, if that is news. */
   #report(machine: Machine, process: Process, state: ReleaseState): void {
     const { serial, number: answers } = process.intent
-    const detail = state === 'refused' ? 'k3s does not work with it' : ''
+    const isHeld = state === 'ready' && process.restartsInto === undefined && this.isHeld(machine)
+    const detail = state === 'refused' ? 'k3s does not work with it' : isHeld ? `${heldBy}Kubernetes` : ''
     const report = { answers, serial, state, detail, turn: process.turn, check: process.check }
     if (sameData(report, process.said)) return
     process.said = report
@@ -288,7 +302,11 @@ export class Systems {
     const emptied = parts.map(({ kind }) => ({ kind, id: '' }))
     this.#change(index, {
       ready: withParts(ready, emptied),
-      trial: { parts, starts: 0, wasWell: isWell(index) },
+      proven: withParts(
+        proven,
+        parts.filter(({ kind }) => kind === 'restart'),
+      ),
+      trial: { parts: parts.filter(({ kind }) => kind !== 'restart'), starts: 0, wasWell: isWell(index) },
     })
     this.#fallenBack.delete(`${index} ${machine.id}`)
     this.#tell(index, 'restarts', parts, turn)
@@ -341,6 +359,7 @@ export class Systems {
   #stateOfPart(machine: number, { kind, id }: Part): ReleaseState {
     const { proven, ready, refused } = this.diskOf(machine)
     if (id === proven[kind]) return 'done'
+    if (kind === 'restart') return 'ready'
     if (refused.includes(id)) return 'refused'
     if (this.#flaws.get(`${id} ${machine}`) === 'does not fit') return 'unable'
     return id === ready[kind] ? 'ready' : 'getting'

@@ -12,6 +12,8 @@ import { nodeStatusFeature } from './features/node-status/index.ts'
 import { nodesFeature } from './features/nodes/index.ts'
 import { podsFeature } from './features/pods/index.ts'
 import { releasesFeature } from './features/releases/index.ts'
+import { rolloutObjectFeature } from './features/rollout-object/index.ts'
+import { RolloutWatch } from './features/rollout-object/watch.ts'
 import { siteFeature } from './features/site/index.ts'
 import { statusFeature } from './features/status/index.ts'
 import { tokenFeature } from './features/token/index.ts'
@@ -51,7 +53,9 @@ export async function createFeatures(context: Context): Promise<Features> {
   const volumes = volumesFeature(context, { board, audit })
   const nodes = nodesFeature(context, volumes, board)
   const pods = podsFeature(context, nodes)
+  const holds = await RolloutWatch.open(context)
   const releases = await releasesFeature(context, {
+    holds,
     backups: backups.service,
     node: nodes.own,
     pods: pods.health,
@@ -89,6 +93,8 @@ export async function createFeatures(context: Context): Promise<Features> {
     events,
     { routes: { 'GET /v1/operations': () => board.list() } },
     nodeStatusFeature(context, events, isServing),
+    config.k3s.enabled &&
+      rolloutObjectFeature(context, { watch: holds, events, isServing, system: releases.system }),
     siteFeature(context, events, encryption, apps.items),
     clusterFeature(context, events),
     statusFeature(context, events, apiAddress),

@@ -1,3 +1,4 @@
+import type { ShownChoice } from '../core/model/channel.ts'
 import type { AccessSettings, Admission, Revoked } from '../core/model/access.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
 import type { Instant, NodeId } from '../core/model/ids.ts'
@@ -414,7 +415,7 @@ export interface RolloutResource extends ResourceList<'Rollout', RolloutItem>, R
   readonly message: string
   readonly hint: string
   /** If the site follows a `channel`: the node that polls it, and what it last found. */
-  readonly poller?: { readonly name: string; readonly message: string }
+  readonly poller?: { readonly name: string; readonly message: string; readonly choice?: ShownChoice }
 }
 
 export interface RegistryImageQuery {

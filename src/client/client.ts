@@ -52,6 +52,7 @@ import type {
   ChangeResult,
   ClientOptions,
   ConfigPreview,
+  DelegateOptions,
   DiscardOptions,
   DrainOptions,
   HealOptions,
@@ -69,7 +70,9 @@ import type {
   RekeyOptions,
   RemoveResult,
   RequestOptions,
+  RestartOptions,
   RestoreOptions,
+  ResumeOptions,
   RolloutOptions,
   RolloutPreview,
   RolloutResult,
@@ -412,6 +415,24 @@ export class MusterClient {
     return previewConfig(this.#session(options), text, options)
   }
 
+  /** Signs what `applyConfig` would, and returns it as the YAML of an encrypted Secret for Git. Changes nothing. */
+  async exportConfig(text: string, options: StrategyOptions = {}): Promise<string> {
+    const { exportConfig } = await import('./rollout/config.ts')
+    return exportConfig(this.#session(options), text, options)
+  }
+
+  /** Lets the Rollout object in Kubernetes choose among the signed images of `oci:REGISTRY/REPOSITORY`. */
+  async delegateRollout(repository: string, options: DelegateOptions = {}): Promise<RolloutResource> {
+    const { delegateRollout } = await import('./rollout/delegate.ts')
+    return delegateRollout(this.#session(options), repository, options)
+  }
+
+  /** Reboots the nodes one after another, and waits. While that is unfinished, another call resumes the wait. */
+  async restartNodes(options: RestartOptions = {}): Promise<RolloutResult> {
+    const { restartNodes } = await import('./rollout/restart.ts')
+    return restartNodes(this.#session(options), options)
+  }
+
   /** The current rollout, and the progress of every node. */
   async rolloutStatus(options?: RequestOptions): Promise<RolloutResource> {
     const { readRollout } = await import('./rollout/follow.ts')
@@ -431,7 +452,7 @@ export class MusterClient {
   }
 
   /** Resumes a paused or halted rollout. Strategy settings that are not given keep their values. */
-  async resumeRollout(options: StrategyOptions = {}): Promise<RolloutResource> {
+  async resumeRollout(options: ResumeOptions = {}): Promise<RolloutResource> {
     const { resumeRollout } = await import('./rollout/requests.ts')
     return resumeRollout(this.#session(options), options)
   }

@@ -335,6 +335,24 @@ export interface StrategyOptions extends RequestOptions {
   readonly include?: readonly string[] | undefined
 }
 
+/** Options of `resumeRollout`. */
+export interface ResumeOptions extends StrategyOptions {
+  /** Nodes reboot although Kubernetes holds them, until the next request or image. */
+  readonly ignoreHolds?: boolean | undefined
+}
+
+/** Options of `delegateRollout`. */
+export interface DelegateOptions extends StrategyOptions {
+  /** The image key in PEM; its public half is enough. Default: the only one that the node trusts, after `confirm`. */
+  readonly imageKey?: string | undefined
+}
+
+/** Options of `restartNodes`. Its `without` applies to this restart alone. */
+export interface RestartOptions extends Omit<RolloutOptions, 'include'> {
+  /** Names or ids. Default: all nodes. */
+  readonly nodes?: readonly string[] | undefined
+}
+
 /** Options of `applyConfig`. */
 export interface RolloutOptions extends StrategyOptions, WaitOptions {
   /** Default: true. If false, returns once the rollout has started. */

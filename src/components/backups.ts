@@ -30,6 +30,8 @@ export interface BackupFiles {
   seal(input: SealInput): Promise<{ readonly backup: StoredBackup; readonly fileKey: Uint8Array }>
   /** Verifies a backup and writes its snapshot. @param key the file's key, or the same wrapped for this node in hex */
   unpack(backup: StoredBackup, key: Uint8Array | string, snapshotPath: string): Promise<K3sSecrets>
+  /** Decrypts what was wrapped for this node, in hex; undefined if it was not. */
+  unwrap(wrapped: string): Promise<Uint8Array | undefined>
   /** Undefined: no off-site target is configured. */
   readonly copyOffsite:
     | ((backup: StoredBackup, context: RetentionContext, signal: AbortSignal) => Promise<void>)
@@ -75,6 +77,7 @@ export function createBackupFiles({
       )
       return { backup, fileKey }
     },
+    unwrap: async (wrapped) => (await import('./backup-reading.ts')).unwrapFileKey(wrapped, seed),
     unpack: async ({ id, path }, key, snapshotPath) => {
       const { unsealBackup, unwrapFileKey, writeAtomically } = await import('./backup-reading.ts')
       const name = `Backup ${id.slice(0, 12)}`

@@ -18,7 +18,7 @@ import type { InstallerComponents } from '../os/ports.ts'
 import { createInstaller } from '../os/wiring/installer.ts'
 import { digestOf, siteConfigOfMachine } from '../os/site-config/site-config.ts'
 import { requireMounted } from '../os/install/mounted.ts'
-import { persistentNames, systemPaths } from '../os/model/layout.ts'
+import { configPaths, persistentNames, systemPaths } from '../os/model/layout.ts'
 import { ImageSetStore } from '../os/releases/image-set-store.ts'
 import { closing } from '../system/disposable.ts'
 
@@ -77,6 +77,7 @@ export async function createInstallations({
       config,
       isOnTrial: () => isOnTrial(root, installer),
       restart,
+      restarted: installer.openText(join(root, systemPaths.config, configPaths.restarted)),
       say,
     }),
     readChunk: async (chunk) =>

@@ -12,6 +12,7 @@ import { layoutUnder } from '../adapters/k3s/layout.ts'
 import { Manifests } from '../adapters/k3s/manifests.ts'
 import { NodeStatus } from '../adapters/k3s/node-status.ts'
 import { StaticProbePod } from '../adapters/k3s/probe-pod.ts'
+import { RolloutObjects } from '../adapters/k3s/rollout-objects.ts'
 import { UpstreamDns } from '../adapters/k3s/upstream-dns.ts'
 import { Volumes } from '../adapters/k3s/volumes.ts'
 import { recordLabel } from '../apps/places.ts'
@@ -25,6 +26,13 @@ import type { ProbePod, ReadAddons, ReadyNode, UpstreamFinding } from '../core/m
 import type { KubeNodes } from '../core/ports.ts'
 
 export type { Manifest } from '../adapters/k3s/manifests.ts'
+export type {
+  ObjectCondition,
+  RolloutObject,
+  RolloutSpec,
+  RolloutStatus,
+} from '../adapters/k3s/rollout-objects.ts'
+export { configSecret, holdAnnotation } from '../adapters/k3s/rollout-objects.ts'
 export type { DiskFindings } from '../adapters/k3s/volumes.ts'
 
 /** What the agent reads and changes in Kubernetes. */
@@ -34,6 +42,7 @@ export interface Kubernetes {
   readonly volumes: Pick<Volumes, 'list' | 'inspect' | 'publish' | 'others' | 'mountedPaths'>
   readonly manifests: Pick<Manifests, 'list' | 'applied' | 'setWithheld'>
   readonly nodeStatus: Pick<NodeStatus, 'publish' | 'markUnknown' | 'record'>
+  readonly rollouts: Pick<RolloutObjects, keyof RolloutObjects>
   /** Whether the cluster has the record of an application; undefined if the API does not tell. */
   readonly hasApps: () => Promise<boolean | undefined>
   readonly probe: ProbePod
@@ -57,6 +66,7 @@ export function createKubernetes(root: string, { k3s }: AgentConfig): Kubernetes
     volumes: new Volumes(layout, api),
     manifests: new Manifests(layout, api),
     nodeStatus: new NodeStatus(api),
+    rollouts: new RolloutObjects(api),
     hasApps: async () => {
       const answer = await api.ask('server', {
         path: `/api/v1/namespaces/kube-system/secrets?labelSelector=${recordLabel}`,

@@ -2,6 +2,7 @@ import type { PublishedImage } from '../os/install/published-image.ts'
 import { imageSetSuffix } from '../system/image-set-id.ts'
 
 export type { PublishedImage }
+export { parseReference, referenceText } from '../os/registry/reference.ts'
 
 /** Opens an image in a registry that this node trusts. Throws ERR_SITE_SIGNATURE, ERR_IMAGE_*, ERR_REGISTRY_*. */
 export type OpenPublished = (reference: string) => Promise<PublishedImage>

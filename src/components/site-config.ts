@@ -1,4 +1,4 @@
-export { readConfigChunk, receiveConfig } from '../os/site-config/config-release.ts'
+export { configRelease, readConfigChunk, receiveConfig } from '../os/site-config/config-release.ts'
 export { tokenChangeFile, type TokenChange, withLaterToken } from '../os/site-config/later-token.ts'
 export {
   digestOf,

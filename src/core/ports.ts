@@ -339,7 +339,7 @@ export interface MachineSystem {
 }
 
 /** The target of a rollout. */
-export type Releases = Pick<SystemIntent, 'image' | 'config'>
+export type Releases = Pick<SystemIntent, 'image' | 'config' | 'restart'>
 
 /** How far a machine is with releases: what its disk says, whatever the agent remembers. */
 export interface Installed {

@@ -89,7 +89,7 @@ export class Signer {
       case 'abort':
         await this.#require(action.site, 'abort the rollout', [
           'Every node keeps what it runs.',
-          'The site stops following its channel, if it has one.',
+          'The site stops following its channel or its Rollout object, if it has one.',
         ])
         return applied(await client.abortRollout(options), 'The rollout was aborted.')
       case 'ban':

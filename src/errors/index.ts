@@ -1041,6 +1041,16 @@ const catalogue = {
     hint: '`muster rollout start --image SOURCE --operator-key FILE` rolls out an image to every node.',
     exitCode: 1,
   },
+  ERR_ROLLOUT_LEVEL: {
+    message: 'Restarts, holds and rollouts from Kubernetes need muster 0.5.0 on every node.',
+    hint: 'Upgrade the nodes with `muster rollout start`. `muster get conditions` (AllUpgraded) lists the older ones.',
+    exitCode: 1,
+  },
+  ERR_ROLLOUT_UNFINISHED: {
+    message: 'The rollout of {target} is {state}, so no restart was requested.',
+    hint: '`muster rollout status` shows what it waits for. Let it finish, or run `muster rollout abort --operator-key FILE`.',
+    exitCode: 1,
+  },
   ERR_ROLLOUT_REPLACED: {
     message: 'A newer rollout replaced this one: {detail}.',
     hint: '`muster rollout status` shows the current rollout.',

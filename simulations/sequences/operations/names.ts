@@ -29,6 +29,9 @@ export const commandOperations = [
   'rollout pause',
   'rollout resume',
   'rollout abort',
+  'rollout restart',
+  'rollout delegate',
+  'config apply, through Git',
 ] as const
 
 /** Once one has run, the application is checked after every step. */

@@ -19,7 +19,7 @@ async function lacking({ nodes, beliefs }: Owner, kind: 'image' | 'config'): Pro
  * Starts a rollout with some flags. What holds back an unfinished release of the other kind stays. Otherwise, the owner
  * relies only on the flags.
  */
-async function rollingOut(owner: Owner, start: string, release: Change): Promise<Command> {
+export async function rollingOut(owner: Owner, start: string, release: Change): Promise<Command> {
   const { without } = owner.beliefs
   const behind = await lacking(owner, 'image' in release ? 'config' : 'image')
   const isJoining = behind.some((id) => !without.includes(id))
@@ -42,7 +42,11 @@ function upgrading(owner: Owner, followsChannel: boolean): Promise<Command> {
   const image = `1.${owner.next()}.0`
   if (followsChannel) owner.site.registry.stable = image
   const source = followsChannel ? 'stable --follow --poll-interval 10s' : image
-  return rollingOut(owner, `upgrade --site ${repository}:${source}`, { image, followsChannel })
+  return rollingOut(owner, `upgrade --site ${repository}:${source}`, {
+    image,
+    followsChannel,
+    isDelegated: false,
+  })
 }
 
 async function needRollout(owner: Owner): Promise<void> {
@@ -105,7 +109,14 @@ export const settings = {
     // What every node runs may stay, for machines that join later.
     const image = (await lacking(owner, 'image')).length === 0 ? unknown : ''
     const config = (await lacking(owner, 'config')).length === 0 ? unknown : ''
-    const change: Change = { image, config, isPaused: false, without: [], followsChannel: false }
+    const change: Change = {
+      image,
+      config,
+      isPaused: false,
+      without: [],
+      followsChannel: false,
+      isDelegated: false,
+    }
     await owner.attempt({ line: `rollout abort ${owner.signed}`, change })
   },
 

@@ -3,6 +3,7 @@ import { newOperatorKey, signRequest } from '../../../src/components/keys.ts'
 import type { PublishedImage } from '../../../src/components/registry.ts'
 import type { Release } from '../../../src/core/model/rollout.ts'
 import type { Installations } from '../../../src/core/ports.ts'
+import { createTextFile } from '../../../src/os/disk/text-file.ts'
 import { ConfigPart } from '../../../src/os/install/config-part.ts'
 import { type ReleasePart, releasesOfMachine } from '../../../src/os/install/release-parts.ts'
 import { digestOf } from '../../../src/os/site-config/site-config.ts'
@@ -24,6 +25,7 @@ export const repository = 'oci:registry.example.com/os'
 export class Registry {
   stable = '1.0.0'
   readonly #key = newOperatorKey()
+  readonly publicPem = `-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA${Buffer.from(this.#key.publicKey, 'hex').toString('base64')}\n-----END PUBLIC KEY-----\n`
 
   readonly open = async (reference: string): Promise<PublishedImage> => {
     const tag = reference.slice(repository.length + 1)
@@ -74,6 +76,7 @@ export function installationsOf(machine: Machine): Installations {
       image,
       config,
       restart,
+      restarted: createTextFile(machine.path('/config/restarted')),
       isOnTrial: async () => machine.isOnTrial,
       say: () => undefined,
     }),

@@ -126,6 +126,7 @@ export function kubernetesOf(machine: Machine): Kubernetes {
         },
     probe: { install: nothing, remove: nothing, check: async () => ({ kind: 'working' }) },
     nodeStatus: { publish: done, markUnknown: done, record: done },
+    rollouts: machine.site.rolloutApi,
     hasApps: async () => machine.appCluster && Object.keys(machine.appCluster.records).length > 0,
     deleteShutdownPods: nothing,
     addons: async () => [],

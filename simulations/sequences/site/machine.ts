@@ -35,6 +35,7 @@ export class Machine {
   readonly socket: string
   readonly siteConfig: SiteConfig
   readonly slots = { running: '1.0.0', spare: '', next: '1.0.0' }
+  rolloutRebootCount = 0
   birth: BirthRecord
   isOnTrial = false
   clockErrorMs = 0
@@ -58,7 +59,7 @@ export class Machine {
     this.siteConfig = siteConfigOfMachine(this.name)
     this.birth = { ...newHardware(), machineId: randomBytes(16).toString('hex'), diskSerial: this.name }
     this.#write('/config/cloud-config/20_medium.yaml', siteFile)
-    this.#write(`${systemPaths.imageKeys}/site.pem`, 'the registry vouches for its images')
+    this.#write(`${systemPaths.imageKeys}/site.pem`, this.site.registry.publicPem)
     this.#write(systemPaths.boot, JSON.stringify({ mode: 'installed' }))
     this.#bind('/var/lib/muster', this.path('/config/state'))
     this.#bind('/var/lib/rancher', this.path('/persist/var/lib/rancher'))
@@ -134,6 +135,7 @@ export class Machine {
       `${this.name} reboots while a move has stopped the pod`,
     )
     this.site.rolloutReboots.push(this)
+    this.rolloutRebootCount += 1
     this.isOnTrial = true
     Process.current.after(100, () => void this.boot())
   }

@@ -3,6 +3,7 @@ import { Process, sleep } from '../sandbox/time.ts'
 import { Registry } from './images.ts'
 import { Machine } from './machine.ts'
 import { Lan } from './network.ts'
+import { RolloutApi } from './rollout-api.ts'
 import type { Shop } from './shop.ts'
 import type { AppCluster } from './apps.ts'
 
@@ -12,6 +13,7 @@ export class Site {
   readonly machines: Machine[] = []
   readonly lan = new Lan()
   readonly registry = new Registry()
+  readonly rolloutApi = new RolloutApi()
   readonly k3s: K3sSite
   /** What the owner did. The indented lines are what commands printed and agents logged. */
   readonly story: string[] = []

@@ -18,16 +18,19 @@ export function ageIdentity(seed: Uint8Array): string {
   return bech32.encodeFromBytes('AGE-SECRET-KEY-', ed25519.utils.toMontgomerySecret(seed)).toUpperCase()
 }
 
-/** Encrypts the key of one backup to a node (432 hexadecimal digits), and to these operator keys. Throws ERR_USAGE. */
+/** Encrypts to nodes and operator keys. A backup's key for one node makes 432 hexadecimal digits. Throws ERR_USAGE. */
 export async function wrapFileKey(
   fileKey: Uint8Array,
-  node: NodeId,
+  nodes: NodeId | readonly NodeId[],
   operators: readonly string[] = [],
 ): Promise<string> {
-  const publicKey = publicKeyOf(node)
-  if (publicKey === undefined) throw usage(`${node} is not a node id`)
+  const publicKeys = [nodes].flat().map((node) => {
+    const publicKey = publicKeyOf(node)
+    if (publicKey === undefined) throw usage(`${node} is not a node id`)
+    return publicKey
+  })
   const encrypter = new Encrypter()
-  for (const key of [publicKey, ...operators.map((one) => Buffer.from(one, 'hex'))])
+  for (const key of [...publicKeys, ...operators.map((one) => Buffer.from(one, 'hex'))])
     encrypter.addRecipient(ageRecipient(key))
   return Buffer.from(await encrypter.encrypt(fileKey)).toString('hex')
 }

@@ -70,5 +70,6 @@ function pollerOf({ chain, membership }: NodeView): Pick<RolloutResource, 'polle
   const record = pollers.findLast((one) => shownChannel(one) !== undefined) ?? pollers[0]
   if (body === undefined || record === undefined) return {}
   const name = assignmentOf(body, record.nodeId)?.name ?? ''
-  return { poller: { name, message: shownChannel(record)?.message ?? '' } }
+  const { message = '', choice } = shownChannel(record) ?? {}
+  return { poller: { name, message, ...(choice && { choice }) } }
 }

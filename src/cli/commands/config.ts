@@ -56,6 +56,12 @@ A node that is less healthy than before rolls back automatically, and halts the 
       },
       ...signingFlags,
       'dry-run': { type: 'boolean', summary: 'only show what would change, and which nodes would reboot' },
+      export: {
+        type: 'string',
+        value: 'FILE',
+        summary:
+          'write the signed request as an encrypted Secret for Git, instead of sending it (`-` for stdout)',
+      },
       ...forceFlag,
       ...startFlags,
       ...outputFlag,

@@ -6,6 +6,7 @@ import type { SpecChange } from '../../client/spec-changes.ts'
 import type { ConfigPreview } from '../../client/types.ts'
 import type { SiteChange } from '../../config/index.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
+import { readIfPossible, writeDurably } from '../../system/files.ts'
 import { formatTable, type TableView } from '../../terminal/table.ts'
 import { clientOf } from '../agent-access.ts'
 import { usage } from '../arguments.ts'
@@ -27,7 +28,19 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
   const path = flags.text('site')
   if (path === undefined) throw usage('name the configuration file that all nodes share: --file FILE')
   const text = await checkedConfig(path, terminal)
+  const exported = flags.text('export')
+  if (exported !== undefined) await refuseOtherFile(exported)
   const client = await clientOf(invocation)
+  const send = async (): Promise<ExitCode> => {
+    if (exported === undefined) return view.finish(client.applyConfig(text, options))
+    const secret = await client.exportConfig(text, options)
+    if (exported === '-') terminal.stdout.write(secret)
+    else await writeDurably(exported, secret, 0o644)
+    terminal.stderr.write(
+      'Nothing has changed yet. Commit or apply the Secret before the next rollout, which makes it stale.\n',
+    )
+    return 0
+  }
   if (site !== undefined && !flags.isSet('dry-run')) {
     const isOwnFile = site.stored(path) === layout.config
     if (isOwnFile) await checkInstallable(site, terminal)
@@ -51,14 +64,22 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
         `Copied to ${site.path('config')}. Its previous text is in ${layout.configReplaced}.\n`,
       )
     await noteSeen(site, 'config', configDigests(text))
-    const code = await view.finish(client.applyConfig(text, options))
-    if (code === 0) await noteApplied(site, text)
+    const code = await send()
+    if (code === 0 && exported === undefined) await noteApplied(site, text)
     return code
   }
-  if (!flags.isSet('dry-run')) return view.finish(client.applyConfig(text, options))
+  if (!flags.isSet('dry-run')) return send()
   const preview = await client.previewConfig(text, options)
   await printResource(terminal, formatOf(invocation), preview, (table) => previewText(preview, table))
   return 0
+}
+
+/** `--export site.yaml` is an easy mistake, and would destroy the configuration. */
+async function refuseOtherFile(path: string): Promise<void> {
+  const { isConfigSecret } = await import('../../components/config-request.ts')
+  const text = path === '-' ? undefined : readIfPossible(path)
+  if (text && !isConfigSecret(text))
+    throw usage(`${path} holds more than an exported request: give --export a file of its own`)
 }
 
 type PreviewItem = ConfigPreview['items'][number]

@@ -41,7 +41,7 @@ export class RolloutView {
   #afterInterrupt: string
 
   /** @param noun what the command rolls out; undefined if it only watches */
-  constructor(invocation: Invocation, noun?: 'image' | 'configuration') {
+  constructor(invocation: Invocation, noun?: 'image' | 'configuration' | 'restart') {
     const { stdout, stderr } = invocation.terminal
     const isForPeople = ['table', 'wide'].includes(formatOf(invocation))
     this.#invocation = invocation
@@ -60,8 +60,10 @@ export class RolloutView {
     if (event.type === 'rollout-started') {
       const subject = `The rollout of ${this.#noun} ${event.release.version}`
       if (!event.isNew) this.#invocation.terminal.stderr.write(`${subject} was already requested.\n`)
-      this.#afterInterrupt = `${subject} continues in the background. Follow it with \`muster rollout status --watch\`, or pause it with \`muster rollout pause --operator-key FILE\`.\n`
+      this.#afterInterrupt = continuing(subject)
     }
+    if (event.type === 'rollout-progress' && this.#noun === 'restart')
+      this.#afterInterrupt = continuing('The restart')
     if (event.type === 'unreachable') this.#report('no response: the node may be rebooting')
     if (event.type === 'rollout-progress') this.#show(event.rollout)
   }
@@ -105,4 +107,8 @@ export class RolloutView {
     else if (tenths > this.#uploadedTenths) stderr.write(`${line}\n`)
     this.#uploadedTenths = tenths
   }
+}
+
+function continuing(subject: string): string {
+  return `${subject} continues in the background. Follow it with \`muster rollout status --watch\`, or pause it with \`muster rollout pause --operator-key FILE\`.\n`
 }

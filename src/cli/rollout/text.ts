@@ -19,6 +19,7 @@ const nodeColumns: readonly Column<RolloutItem>[] = [
 /** What a rollout is doing or waiting for, in one line. */
 export function headline(rollout: RolloutResource): string {
   if (rollout.serial <= rollout.applied) return rollout.message
+  if (!hasTarget(rollout) && rollout.channel) return 'Waiting for the voters to apply the request.'
   if (!hasTarget(rollout)) return 'Abort requested: waiting for the voters to apply it.'
   return `Waiting for the voters to apply the request for ${targetText(rollout)}.`
 }
@@ -33,6 +34,7 @@ export function rolloutText(rollout: RolloutResource, view: TableView): string {
   const summary = [headline(rollout), ...(hint === '' || serial > applied ? [] : [hint])]
   if (rollout.isPaused && state !== 'paused')
     summary.push('The rollout is paused until `muster rollout resume --operator-key FILE`.')
+  if (rollout.ignoresHoldsIn === serial && state !== 'done') summary.push('Holds in Kubernetes are ignored.')
   const strategy = [
     `Strategy: one server at a time, then ${strategyText(pace)}.`,
     ...(pace.check === '' ? [] : [`Check before each reboot: ${pace.check}`]),
@@ -48,12 +50,15 @@ export function rolloutText(rollout: RolloutResource, view: TableView): string {
 }
 
 function channelLines(
-  { reference, intervalSeconds }: Channel,
+  { reference, intervalSeconds, isDelegated }: Channel,
   poller: RolloutResource['poller'],
 ): readonly string[] {
   const interval = intervalSeconds % 60 === 0 ? `${intervalSeconds / 60} min` : `${intervalSeconds} s`
   const polls = poller === undefined ? 'No node can poll it' : `${poller.name} polls it every ${interval}`
-  return [`Following ${reference}. ${polls}.`, ...(poller?.message ? [poller.message] : [])]
+  const source = isDelegated
+    ? `The Rollout object chooses among the images of ${reference}: see \`kubectl get osrollout\`.`
+    : `Following ${reference}. ${polls}.`
+  return [source, ...(poller?.message ? [poller.message] : [])]
 }
 
 /** What `rollout start --image --dry-run` prints. */

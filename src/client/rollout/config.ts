@@ -1,6 +1,6 @@
 import { apiVersion, type RolloutResource } from '../../api/resources.ts'
 import { formatDiagnostic, withoutSecrets } from '../../config/index.ts'
-import { MusterError } from '../../errors/index.ts'
+import { MusterError, usage } from '../../errors/index.ts'
 import { configRelease } from '../../os/site-config/config-release.ts'
 import { withLaterToken } from '../../os/site-config/later-token.ts'
 import type { Session } from '../session.ts'
@@ -8,8 +8,8 @@ import { specChanges } from '../spec-changes.ts'
 import type { ConfigPreview, RolloutOptions, RolloutResult, StrategyOptions } from '../types.ts'
 import { validateConfig } from '../validate-config.ts'
 import { assessSiteConfig, hasRotatedToken } from './config-impact.ts'
-import { readClusterRollout, startSettings } from './requests.ts'
-import { rollOut } from './start.ts'
+import { readClusterRollout, rolloutRequest, startSettings } from './requests.ts'
+import { changeFor, isRequested, type NewRelease, rollOut, warnOfEffects } from './start.ts'
 import { uploadReleases } from './upload.ts'
 
 /** With the current token, so that new install media can be made of it. */
@@ -19,12 +19,40 @@ export async function readSiteConfig(session: Session): Promise<string> {
   return current === undefined ? text : withLaterToken(text, current.token)
 }
 
-/** Everything that can be checked is checked before anything is uploaded or signed. */
 export async function applyConfig(
   session: Session,
   text: string,
   options: RolloutOptions,
 ): Promise<RolloutResult> {
+  return rollOut(session, (await checked(session, text, options)).wanted, options)
+}
+
+/** The request of `applyConfig`, as a Secret from which a server takes it. Throws ERR_ROLLOUT_LEVEL, ERR_USAGE. */
+export async function exportConfig(
+  session: Session,
+  text: string,
+  options: StrategyOptions,
+): Promise<string> {
+  const { current, wanted } = await checked(session, text, options)
+  if (current.level < 5) throw new MusterError('ERR_ROLLOUT_LEVEL')
+  if (isRequested(current, wanted))
+    throw usage('this configuration was already requested, so there is nothing to export')
+  warnOfEffects(session, current, wanted, options)
+  const key = await session.key()
+  const { signed } = await rolloutRequest(key, current, changeFor(session, current, wanted))
+  const { configSecretOf } = await import('../../components/config-request.ts')
+  return configSecretOf({ signed, text }, wanted.release.version, {
+    servers: current.items.filter(({ role }) => role === 'control-plane').map(({ nodeId }) => nodeId),
+    operator: (await key.open(current.operators)).publicKey,
+  })
+}
+
+/** Everything that can be checked is checked before anything is uploaded or signed. */
+async function checked(
+  session: Session,
+  text: string,
+  options: StrategyOptions,
+): Promise<{ readonly current: RolloutResource; readonly wanted: NewRelease }> {
   validate(session, text)
   const key = await session.key()
   const current = await readClusterRollout(session)
@@ -38,11 +66,8 @@ export async function applyConfig(
       { image: null, config: release },
       { onProgress: () => undefined, read: async (chunk) => chunks.get(chunk)! },
     )
-  return rollOut(
-    session,
-    { kind: 'config', release, settings: startSettings(current, 'config', options, release.id), upload },
-    options,
-  )
+  const settings = startSettings(current, 'config', options, release.id)
+  return { current, wanted: { kind: 'config', release, settings, upload } }
 }
 
 export async function previewConfig(

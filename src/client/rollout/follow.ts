@@ -1,6 +1,6 @@
 import type { RolloutResource } from '../../api/resources.ts'
 import type { RolloutSettings } from '../../core/model/rollout.ts'
-import { hasTarget } from '../../core/model/rollout.ts'
+import { hasTarget, restartOf } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import { targetText } from '../../core/status/rollout-machine.ts'
 import { hasCode, MusterError } from '../../errors/index.ts'
@@ -24,7 +24,7 @@ const silentNodeMs = 15_000
 const hungNodeMs = 1_800_000
 
 /** A request that the cluster has received. */
-export interface SubmittedRollout extends Pick<RolloutSettings, 'image' | 'config'> {
+export interface SubmittedRollout extends Pick<RolloutSettings, 'image' | 'config' | 'restart'> {
   readonly serial: number
 }
 
@@ -54,12 +54,15 @@ export function refuseReplaced(submitted: SubmittedRollout, rollout: RolloutReso
   // Of two requests with one serial, the voters choose one.
   const isDecided = serial > submitted.serial || applied >= submitted.serial
   if (!isDecided || sameData(targetOf(submitted), targetOf(rollout))) return
-  const detail = hasTarget(rollout) ? `the target is now ${targetText(rollout)}` : 'the rollout was aborted'
+  // An abort of a restart keeps the image that all nodes run.
+  const isAborted = sameData(targetOf({ ...submitted, restart: undefined }), targetOf(rollout))
+  const detail =
+    hasTarget(rollout) && !isAborted ? `the target is now ${targetText(rollout)}` : 'the rollout was aborted'
   throw new MusterError('ERR_ROLLOUT_REPLACED', { detail })
 }
 
-function targetOf({ image, config }: SubmittedRollout): readonly (string | undefined)[] {
-  return [image?.id, config?.id]
+function targetOf({ image, config, restart }: SubmittedRollout): readonly (string | undefined)[] {
+  return [image?.id, config?.id, restartOf({ image, restart })?.at]
 }
 
 /**

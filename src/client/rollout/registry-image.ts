@@ -14,7 +14,7 @@ const lookupMsMax = 600_000
 const pollSecondsDefault = 300
 
 /** The limit of a plan. */
-const referenceLengthMax = 256
+export const referenceLengthMax = 256
 
 /** Has the node look an image up. Undefined if the node runs an older muster, which cannot. */
 export async function lookUpImage(
@@ -47,7 +47,9 @@ export function channelOf(
   if (!isInRegistry(reference) || reference.includes('@') || reference.length > referenceLengthMax)
     throw usage('only a tag in a registry can be followed, such as oci:registry.example.com/os:stable')
   const intervalSeconds =
-    pollMs === undefined ? (channel?.intervalSeconds ?? pollSecondsDefault) : Math.round(pollMs / 1_000)
+    pollMs === undefined
+      ? ((channel?.isDelegated ? undefined : channel?.intervalSeconds) ?? pollSecondsDefault)
+      : Math.round(pollMs / 1_000)
   if (!(intervalSeconds >= pollSecondsMin && intervalSeconds <= pollSecondsMax))
     throw usage(`the poll interval must be between ${pollSecondsMin}s and ${pollSecondsMax / 3_600}h`)
   if (level < 3) throw new MusterError('ERR_CHANNEL_LEVEL')

@@ -3,14 +3,20 @@ import type { RolloutResource, SignedRequestBody } from '../../api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { Release, RolloutSettings } from '../../core/model/rollout.ts'
-import { hasTarget, rolloutOf, rolloutSettingsOf } from '../../core/model/rollout.ts'
+import {
+  hasTarget,
+  levelOfRollout,
+  restartOf,
+  rolloutOf,
+  rolloutSettingsOf,
+} from '../../core/model/rollout.ts'
 import type { RolloutProgress } from '../../core/status/rollout-machine.ts'
 import { hasCode, MusterError, usage } from '../../errors/index.ts'
 import { didYouMean } from '../input.ts'
 import type { KeyFile } from '../operator.ts'
 import { signedSettings } from '../operator.ts'
 import { requireOperator, type Session } from '../session.ts'
-import type { StrategyOptions } from '../types.ts'
+import type { ResumeOptions, StrategyOptions } from '../types.ts'
 import { awaitApplied, readRollout, refuseReplaced, type SubmittedRollout } from './follow.ts'
 import { isImageSet } from '../../system/image-set-id.ts'
 import { isMixed, runsRelease } from '../../api/site-architectures.ts'
@@ -28,9 +34,10 @@ export function pauseRollout(session: Session): Promise<RolloutResource> {
   return changeRollout(session, () => ({ isPaused: true }))
 }
 
-export function resumeRollout(session: Session, options: StrategyOptions): Promise<RolloutResource> {
+export function resumeRollout(session: Session, options: ResumeOptions): Promise<RolloutResource> {
   return changeRollout(session, (current) => ({
     isPaused: false,
+    ...(options.ignoreHolds === true && { ignoresHoldsIn: current.serial + 1 }),
     without: excludedAfter(current, current.without, options),
     pace: { ...current.pace, ...supportedStrategy(current, options) },
   }))
@@ -85,7 +92,7 @@ export function startSettings(
 }
 
 /** Throws ERR_WINDOW_LEVEL. */
-function supportedStrategy(
+export function supportedStrategy(
   { level }: RolloutResource,
   { strategy }: StrategyOptions,
 ): StrategyOptions['strategy'] {
@@ -134,7 +141,7 @@ export function faultOf(
 }
 
 /** Throws ERR_USAGE. */
-function excludedAfter(
+export function excludedAfter(
   current: RolloutResource,
   kept: readonly NodeId[],
   options: StrategyOptions,
@@ -144,7 +151,7 @@ function excludedAfter(
   return sortedIds([...kept, ...excluded].filter((id) => !included.includes(id)))
 }
 
-function idsOf({ items }: RolloutResource, nodes: readonly string[] = []): readonly NodeId[] {
+export function idsOf({ items }: RolloutResource, nodes: readonly string[] = []): readonly NodeId[] {
   const ids = nodes.map((wanted) => {
     const found = items.find(({ name, nodeId }) => name === wanted || nodeId === wanted)
     if (found !== undefined) return found.nodeId
@@ -161,8 +168,8 @@ export async function submitRollout(
   current: RolloutResource,
   change: Partial<RolloutSettings>,
 ): Promise<SubmittedRollout> {
-  const { image, config } = { ...current, ...change }
-  const submitted: SubmittedRollout = { serial: current.serial + 1, image, config }
+  const { image, config, restart } = { ...current, ...change }
+  const submitted: SubmittedRollout = { serial: current.serial + 1, image, config, restart }
   const body = await rolloutRequest(key, current, change)
   session.signal.throwIfAborted()
   session.emit({ type: 'rollout-submitting' })
@@ -176,13 +183,16 @@ export async function submitRollout(
   return submitted
 }
 
-function rolloutRequest(
+/** Throws ERR_ROLLOUT_LEVEL. */
+export function rolloutRequest(
   key: KeyFile,
   current: RolloutResource,
   change: Partial<RolloutSettings>,
 ): Promise<SignedRequestBody> {
   const { networkId, epoch, clusterId, generation, serial, operators } = current
-  const settings = rolloutSettingsOf({ ...current, ...change })
+  const wanted = { ...current, ignoresHoldsIn: undefined, ...change }
+  const settings = rolloutSettingsOf({ ...wanted, restart: restartOf(wanted) })
+  if (levelOfRollout(settings) > Math.max(current.level, 4)) throw new MusterError('ERR_ROLLOUT_LEVEL')
   return signedSettings(
     key,
     { operatorKey: operators[0] ?? 'none', operators },
@@ -225,5 +235,6 @@ export function abortedRollout({
     isPaused: false,
     without: [],
     channel: undefined,
+    restart: undefined,
   }
 }

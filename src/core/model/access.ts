@@ -134,6 +134,7 @@ export const shownKeys: readonly string[] = [
   'pass',
   'channel',
   'tag',
+  'choice',
   'voucher',
   'secret',
   'rollout',

@@ -62,13 +62,25 @@ export function asRequested(rollout: Rollout): Rollout {
   return { ...rollout, ...rollout.followed?.request }
 }
 
-/** What a node found when it last polled the channel, under the keys `channel` and `tag` of its record. */
+/** What became of the image that the Rollout object names. */
+export interface ShownChoice {
+  /** A short digest of the object's `spec.image`. */
+  readonly of: string
+  /** A CamelCase word for the object's conditions. */
+  readonly reason: string
+  /** Its digest in the registry and its id. Both are empty unless it is a signed image. */
+  readonly digest: string
+  readonly imageId: string
+}
+
+/** What a node found when it last polled the channel, under the keys `channel`, `tag` and `choice` of its record. */
 export interface ShownChannel {
   /** Whether the registry answered. If not, another node polls too. */
   readonly isReached: boolean
   readonly message: string
   /** The version that the tag last had, if that is behind the image of the rollout. */
   readonly movedBackTo?: string
+  readonly choice?: ShownChoice
 }
 
 /** These `specKeys`, with what they show of the channel replaced. */
@@ -76,16 +88,25 @@ export function withChannel(
   specKeys: MemberRecord['specKeys'],
   shown: ShownChannel | undefined,
 ): MemberRecord['specKeys'] {
-  const { channel: _, tag: __, ...others } = specKeys
+  const { channel: _, tag: __, choice: ___, ...others } = specKeys
   if (shown === undefined) return others
   const message = oneLine(shown.message).replaceAll(/[^ -~]/g, '?')
   const tag = shown.movedBackTo === undefined ? {} : { tag: shown.movedBackTo }
-  return { ...others, ...tag, channel: `${shown.isReached ? 'reached' : 'failed'} ${message}` }
+  const { choice } = shown
+  const chosen = choice && { choice: [choice.of, choice.reason, choice.digest, choice.imageId].join(' ') }
+  return { ...others, ...tag, ...chosen, channel: `${shown.isReached ? 'reached' : 'failed'} ${message}` }
 }
 
 export function shownChannel({ specKeys }: Pick<MemberRecord, 'specKeys'>): ShownChannel | undefined {
   const [, result, message = ''] = /^(reached|failed) (.*)$/.exec(specKeys['channel'] ?? '') ?? []
   if (result === undefined) return undefined
   const { tag } = specKeys
-  return { isReached: result === 'reached', message, ...(tag !== undefined && { movedBackTo: tag }) }
+  const [, of, reason = '', digest = '', imageId = ''] =
+    /^(\w+) ([A-Za-z]+) (sha256:[0-9a-f]{64}|) (\w*)$/.exec(specKeys['choice'] ?? '') ?? []
+  return {
+    isReached: result === 'reached',
+    message,
+    ...(tag !== undefined && { movedBackTo: tag }),
+    ...(of !== undefined && { choice: { of, reason, digest, imageId } }),
+  }
 }

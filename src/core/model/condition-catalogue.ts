@@ -523,6 +523,14 @@ export const conditionCatalogue = {
         action:
           'Push the same image or a newer one to the tag, or run `muster rollout abort --operator-key FILE`.',
       },
+      {
+        status: 'unknown',
+        reasons: ['Held'],
+        cause:
+          'The next node has the annotation `muster/hold`, or the Rollout object is suspended or names another image.',
+        action:
+          'End the hold in Kubernetes, or run `muster rollout resume --ignore-holds --operator-key FILE`.',
+      },
       { status: 'unknown', reasons: ['Check'], cause: 'The pre-reboot check has not run yet.' },
       {
         status: 'unknown',

@@ -9,7 +9,7 @@ import type { PlanHeader } from './plan.ts'
 //   3  plans carry the signatures behind their settings, and a request names the settings that it changes
 //   4  what was revoked cannot return, and a request for an epoch or a heal carries its bans and its new token;
 //      a maintenance window has weekdays and a time zone
-//   5  muster 0.5.0
+//   5  a rollout can be delegated to Kubernetes, restart nodes, and ignore holds
 
 /** The highest level that this version understands. */
 export const levelMax = 5

@@ -1,8 +1,9 @@
 import type { Hash, NodeId, Signature } from './ids.ts'
 import type { MaintenanceWindow } from './window.ts'
 
-// A rollout brings all nodes to an image, a configuration, or both. From level 2 on, the plan names the target and the
-// nodes that may reboot into it now. A node reboots for a rollout only while it holds a lease (`turns` on the wire).
+// A rollout brings all nodes to an image, a configuration, or both, or only restarts them. From level 2 on, the plan names
+// the target and the nodes that may reboot into it now.
+// A node reboots for a rollout only while it holds a lease (`turns` on the wire).
 
 /** An image or a configuration for all nodes. It travels from node to node in chunks. */
 export interface Release {
@@ -30,13 +31,25 @@ export interface RolloutStrategy {
 
 /** A tag in a registry whose images are rolled out without further requests. From level 3 on. */
 export interface Channel {
-  /** `oci:REGISTRY/REPOSITORY:TAG` */
+  /** `oci:REGISTRY/REPOSITORY:TAG`; without the tag if it is delegated. */
   readonly reference: string
   /** The public image key that must have signed them, in hexadecimal. */
   readonly key: string
   readonly intervalSeconds: number
   /** Version of an image that failed and was dropped from the rollout: only newer ones count. Empty: none. */
   readonly after: string
+  /** The Rollout object in Kubernetes chooses among the repository's images. From level 5 on. */
+  readonly isDelegated?: boolean
+}
+
+/** A rolling reboot. From level 5 on. */
+export interface Restart {
+  /** When it was requested. A node remembers this text, and so reboots only once for it. */
+  readonly at: string
+  /** Id of the rollout's image then; empty: none. Another image ends the restart, since nodes reboot for that. */
+  readonly imageId: string
+  /** A machine that joins later has just booted, so a restart names its nodes. */
+  readonly nodes: readonly NodeId[]
 }
 
 /** What the operator decides about a rollout. */
@@ -48,6 +61,9 @@ export interface RolloutSettings {
   /** Machines for which the others do not wait, sorted. */
   readonly without: readonly NodeId[]
   readonly channel?: Channel | undefined
+  readonly restart?: Restart | undefined
+  /** While the rollout has this serial, Kubernetes cannot hold a reboot. From level 5 on. */
+  readonly ignoresHoldsIn?: number | undefined
 }
 
 /** Permission for one node to reboot. Its number is the generation of the plan that granted it. */
@@ -100,13 +116,37 @@ export function rolloutOf(body: { readonly rollout?: Rollout | null }): Rollout 
 
 /** The operator's settings, without anything else that the object has. */
 export function rolloutSettingsOf(settings: RolloutSettings): RolloutSettings {
-  const { image, config, pace, isPaused, without, channel } = settings
-  return { image, config, pace, isPaused, without, ...(channel && { channel }) }
+  const { image, config, pace, isPaused, without, channel, restart, ignoresHoldsIn } = settings
+  return {
+    image,
+    config,
+    pace,
+    isPaused,
+    without,
+    ...(channel && { channel }),
+    ...(restart && { restart }),
+    ...(ignoresHoldsIn !== undefined && { ignoresHoldsIn }),
+  }
+}
+
+/** The lowest level at which nodes can read these settings. */
+export function levelOfRollout({ pace, channel, restart, ignoresHoldsIn }: RolloutSettings): number {
+  if ((channel?.isDelegated ?? restart ?? ignoresHoldsIn) !== undefined) return 5
+  if (pace.window?.weekly !== undefined) return 4
+  return channel === undefined ? 2 : 3
+}
+
+/** The restart that is in force. */
+export function restartOf({
+  restart,
+  image,
+}: Pick<RolloutSettings, 'image' | 'restart'>): Restart | undefined {
+  return restart?.imageId === (image?.id ?? '') ? restart : undefined
 }
 
 /** Whether the rollout has a target. A request without releases ends the previous rollout. */
-export function hasTarget({ image, config }: RolloutSettings): boolean {
-  return image !== null || config !== null
+export function hasTarget(settings: RolloutSettings): boolean {
+  return settings.image !== null || settings.config !== null || restartOf(settings) !== undefined
 }
 
 /**
@@ -135,7 +175,7 @@ export type ReleaseState =
 export interface ShownRelease {
   /** Serial of the rollout request that this refers to. */
   readonly serial: number
-  /** `resting`: it is ready, could not use its last lease, and is backing off. */
+  /** `resting`: it is ready, and takes no lease, because it is held or could not use its last one. */
   readonly state: ReleaseState | 'resting'
   /** For people. */
   readonly detail: string
@@ -156,6 +196,13 @@ const detailMax = 200
 /** A reason or a detail as others read it: one short line. */
 export function oneLine(text: string): string {
   return text.replaceAll(/\s+/g, ' ').trim().slice(0, detailMax)
+}
+
+/** How the `detail` of a node begins while Kubernetes holds its reboot. */
+export const heldBy = 'held by '
+
+export function isHeld({ detail }: Pick<ShownRelease, 'detail'>): boolean {
+  return detail.startsWith(heldBy)
 }
 
 // Records show it under two keys of `specKeys`: every release reads these and passes them on.
@@ -206,6 +253,8 @@ export interface SystemIntent {
   readonly serial: number
   readonly image: Release | null
   readonly config: Release | null
+  /** `Restart.at`, if this machine is to reboot even without a new release. */
+  readonly restart?: string
   /** Number of the lease under which it may reboot; null: it only prepares the releases. */
   readonly turn: number | null
   /** What this server is to check now; null: nothing. */

@@ -3,6 +3,7 @@ import type { SignedRelease } from './channel.ts'
 import type { Hash, NodeId, Signature } from './ids.ts'
 import type { EtcdMember } from './member.ts'
 import type { RolloutSettings } from './rollout.ts'
+import { levelOfRollout } from './rollout.ts'
 import type { ClusterSpec } from './spec.ts'
 
 interface StatementBase {
@@ -249,10 +250,10 @@ export interface SignedStatement {
 /** The lowest level at which nodes can read a statement. */
 export function levelOfStatement(statement: Statement): number {
   if ('attached' in statement || 'revokes' in statement || 'hangs' in statement) return 4
-  if (statement.kind === 'rollout' && statement.pace.window?.weekly !== undefined) return 4
-  if ('parentHash' in statement || 'channel' in statement || statement.kind === 'release') return 3
+  if (statement.kind === 'rollout') return Math.max(levelOfRollout(statement), 'bases' in statement ? 3 : 2)
+  if ('parentHash' in statement || statement.kind === 'release') return 3
   if ('bases' in statement || 'unblocked' in statement || 'addresses' in statement) return 3
-  return ['cannot-join', 'access', 'ban', 'admit', 'rollout', 'turn-over'].includes(statement.kind) ? 2 : 1
+  return ['cannot-join', 'access', 'ban', 'admit', 'turn-over'].includes(statement.kind) ? 2 : 1
 }
 
 /** Whether a statement counts in this epoch. A ban counts in all: one that is still pending must not be lost. */

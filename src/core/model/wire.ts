@@ -135,12 +135,17 @@ const pace: Codec<RolloutStrategy> = struct({
   window: nullable(windowCodec),
   check: line,
 })
-const channel = struct({
-  reference: short,
-  key: hexKey,
-  intervalSeconds: integer(limits.pollSecondsMin, limits.pollSecondsMax),
-  after: short,
-})
+const channel = structWith(
+  {
+    reference: short,
+    key: hexKey,
+    intervalSeconds: integer(limits.pollSecondsMin, limits.pollSecondsMax),
+    after: short,
+  },
+  { isDelegated: boolean },
+)
+const restart = struct({ at: short, imageId: hashOrNone, nodes: list(id, limits.membersMax) })
+const laterRolloutSettings = { channel, restart, ignoresHoldsIn: count }
 const rolloutSettings = {
   image: nullable(releaseCodec),
   config: nullable(releaseCodec),
@@ -208,7 +213,7 @@ const statement: Codec<Statement> = tagged<'kind', Statement>('kind', {
   admit: struct({ kind: oneOf('admit'), networkId: hash, subject: id, serial: count }),
   rollout: structWith(
     { kind: oneOf('rollout'), ...base, serial: count, generation: count, ...rolloutSettings },
-    { bases, channel },
+    { bases, ...laterRolloutSettings },
   ),
   release: struct({ kind: oneOf('release'), ...base, since: count, image: releaseCodec, signature }),
   'turn-over': struct({ kind: oneOf('turn-over'), ...base, turn: count, fault: line }),
@@ -370,7 +375,7 @@ const rollout: Codec<Rollout> = structWith(
     turns: list(struct({ nodeId: id, number: count }), limits.assignmentsMax),
     failures: list(struct({ nodeId: id, fault: line, since: count }), limits.assignmentsMax),
   },
-  { channel, followed },
+  { ...laterRolloutSettings, followed },
 )
 
 const retiredKeys = { nodeId: id, name: short, address4: short, reason }

@@ -1,6 +1,6 @@
 import type { MemberPhase } from '../model/member.ts'
 import type { Rollout, SystemReport } from '../model/rollout.ts'
-import { hasTarget, oneLine } from '../model/rollout.ts'
+import { hasTarget, isHeld, oneLine } from '../model/rollout.ts'
 
 /** Phases in which a node makes no further progress without help. */
 const settledPhases: readonly MemberPhase[] = ['k3s-ready', 'k3s-outdated', 'stopped']
@@ -56,6 +56,7 @@ function endOf({ rollout, phase, isLate }: LeaseSituation, report: SystemReport)
     case 'done':
       return settledPhases.includes(phase) ? '' : undefined
     case 'ready':
+      if (isHeld(report)) return ''
       return isGoing(rollout) && !isLate ? undefined : ''
     case 'getting':
     case 'unable':

@@ -12,7 +12,7 @@ import { Memo } from '../model/memo.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
 import type { Rollout, SystemIntent, SystemReport } from '../model/rollout.ts'
-import { rolloutOf, shownRelease, writeCheck, writeShown } from '../model/rollout.ts'
+import { isHeld, restartOf, rolloutOf, shownRelease, writeCheck, writeShown } from '../model/rollout.ts'
 import { sameData } from '../model/same-data.ts'
 import { serversOf } from '../planner/evidence.ts'
 import { isNewestKnown } from '../planner/newest.ts'
@@ -106,10 +106,12 @@ export class RolloutMember {
     const view = membership.view()
     const lease = rollout.turns.find(({ nodeId }) => nodeId === view.self)?.number
     const { serial, image, config } = rollout
+    const restart = restartOf(rollout)
     this.#ask({
       serial,
       image,
       config,
+      ...(restart?.nodes.includes(view.self) === true && { restart: restart.at }),
       turn: lease !== undefined && this.#mayUse(lease, plan, rollout, view) ? lease : null,
       check: this.#checkOf(plan, rollout, view),
       sources: this.#sourcesOf(rollout, view, connectivity.connected),
@@ -207,7 +209,8 @@ export class RolloutMember {
     const { backoffUntil } = this.#unused
     const isBackingOff = report.state === 'ready' && this.#context.moment.now < backoffUntil
     if (isBackingOff) this.#nextAt = Math.min(this.#nextAt, backoffUntil)
-    const shown = isBackingOff ? ({ ...report, state: 'resting' } as const) : report
+    const isResting = isBackingOff || (report.state === 'ready' && isHeld(report))
+    const shown = isResting ? ({ ...report, state: 'resting' } as const) : report
     return {
       ...(report.serial === serial ? { rollout: writeShown(shown) } : {}),
       ...(report.check?.since === since ? { check: writeCheck(report.check) } : {}),

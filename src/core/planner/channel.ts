@@ -46,6 +46,8 @@ export function channelWait(
   next: readonly NodeId[],
 ): ChannelWait | undefined {
   const rollout = rolloutOf(body)
+  // Each node asks the Rollout object itself before it reboots.
+  if (rollout.channel?.isDelegated === true) return undefined
   const pollers = pollersOf(body, view)
   const isUpgraded = (id: NodeId): boolean => {
     const member = membersById(view).get(id)

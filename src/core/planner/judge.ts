@@ -6,6 +6,7 @@ import { levelOf } from '../model/level.ts'
 import { evidenceMax, votersMax } from '../model/limits.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { bodyHash } from '../model/plan-hash.ts'
+import { levelOfRollout } from '../model/rollout.ts'
 import { sameData } from '../model/same-data.ts'
 import { isStale } from '../model/settings.ts'
 import { isOfEpoch, levelOfStatement } from '../model/statement.ts'
@@ -165,11 +166,13 @@ function judgeEvidence(
 /** The lowest level at which nodes can read a plan. */
 function levelOfForms(plan: ClusterPlan): number {
   const { header, body } = plan
-  if ([header.request ?? [], ...body.evidence].flat().some((one) => levelOfStatement(one.statement) > 3))
-    return 4
-  if (body.rollout?.pace.window?.weekly !== undefined) return 4
+  const highest = Math.max(
+    body.rollout ? levelOfRollout(body.rollout) : 1,
+    ...[header.request ?? [], ...body.evidence].flat().map(({ statement }) => levelOfStatement(statement)),
+  )
+  if (highest > 2) return highest
   if (header.origin !== undefined || header.request !== undefined) return 3
-  if (body.rollout?.channel !== undefined || body.rollout?.followed !== undefined) return 3
+  if (body.rollout?.followed !== undefined) return 3
   if (header.baseline !== undefined || body.provenance !== undefined || body.access?.unblocked !== undefined)
     return 3
   return Math.max(

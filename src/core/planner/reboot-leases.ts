@@ -2,6 +2,7 @@ import type { NodeId } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import { membersById } from '../model/member.ts'
 import { changeOf } from '../model/plan.ts'
+import { restartOf } from '../model/rollout.ts'
 import type { PlanningContext } from './planning-context.ts'
 import type { Draft } from './draft.ts'
 import { evidenceFits, isExactly, memberLists, serversOf } from './evidence.ts'
@@ -62,9 +63,9 @@ function actionsOf({ request, release, over = [], given = [] }: RolloutChange): 
       : [
           {
             code: 'rollout-ordered',
-            versions: [request.statement.image, request.statement.config].flatMap(
-              (one) => one?.version ?? [],
-            ),
+            versions: restartOf(request.statement)
+              ? ['a restart']
+              : [request.statement.image, request.statement.config].flatMap((one) => one?.version ?? []),
             isPaused: request.statement.isPaused,
           } as const,
         ]),

@@ -92,7 +92,7 @@ export function actionSentence(action: PlanAction): string {
     case 'channel-followed':
       return `The channel has a newer image: rolling out ${action.version}.`
     case 'rollout-ordered': {
-      if (action.versions.length === 0) return 'The operator ended the rollout.'
+      if (action.versions.length === 0) return 'The operator left the rollout without a target.'
       const what = `The operator requested a rollout of ${action.versions.join(' and ')}`
       return action.isPaused ? `${what} (paused).` : `${what}.`
     }

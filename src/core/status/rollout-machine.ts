@@ -1,7 +1,7 @@
 import type { NodeId } from '../model/ids.ts'
 import { membersById } from '../model/member.ts'
 import type { Rollout, RolloutSettings, ShownRelease } from '../model/rollout.ts'
-import { hasTarget, rolloutOf, shownRelease } from '../model/rollout.ts'
+import { hasTarget, isHeld, restartOf, rolloutOf, shownRelease } from '../model/rollout.ts'
 import { isPresent } from '../planner/context.ts'
 import type { StatusInput } from './types.ts'
 
@@ -27,7 +27,9 @@ export interface RolloutMachine {
 }
 
 /** The target of a rollout, for example `image 1.2.0`. */
-export function targetText({ image, config }: Pick<RolloutSettings, 'image' | 'config'>): string {
+export function targetText(settings: Pick<RolloutSettings, 'image' | 'config' | 'restart'>): string {
+  if (restartOf(settings) !== undefined) return 'a restart'
+  const { image, config } = settings
   return [
     ...(image === null ? [] : [`image ${image.version}`]),
     ...(config === null ? [] : [`configuration ${config.version}`]),
@@ -80,7 +82,7 @@ export function rolloutStatusText({ progress, detail }: Pick<RolloutMachine, 'pr
     case 'ready':
       return 'Waiting to reboot'
     case 'resting':
-      return 'Reboot postponed'
+      return isHeld({ detail }) ? `Reboot ${detail}` : 'Reboot postponed'
     case 'restarting':
       return `Rebooting${because}`
     case 'trial':

@@ -3,7 +3,7 @@ import { accessOf } from '../model/access.ts'
 import type { NodeId } from '../model/ids.ts'
 import { changeOf } from '../model/plan.ts'
 import type { Rollout } from '../model/rollout.ts'
-import { hasTarget, rolloutOf } from '../model/rollout.ts'
+import { hasTarget, isHeld, restartOf, rolloutOf } from '../model/rollout.ts'
 import type { RolloutWait } from '../planner/schedule.ts'
 import { scheduleOf } from '../planner/schedule.ts'
 import { type ConditionDraft, draft, waitFor, type WaitingDraft } from './condition-log.ts'
@@ -111,7 +111,9 @@ function ended(context: RolloutContext): Summary | undefined {
     state: 'done',
     reason: unable.length > 0 ? 'SomeCannot' : 'Done',
     message: [
-      `${off.length + unable.length + leftOut.length === 0 ? 'All nodes' : 'The other nodes'} run ${what}.`,
+      restartOf(rollout) === undefined
+        ? `${off.length + unable.length + leftOut.length === 0 ? 'All nodes' : 'The other nodes'} run ${what}.`
+        : 'The restart is complete.',
       ...unable.map(
         ({ nodeId, detail }) => `${name(nodeId)} failed: ${withoutStop(detail) || 'no reason reported'}.`,
       ),
@@ -148,13 +150,15 @@ function underWay(context: RolloutContext, next: readonly NodeId[], wait: Rollou
     }
   }
   const first = machines.find(
-    ({ nodeId, progress }) =>
-      lacking.includes(nodeId) && !['off', 'unable', 'refused', 'restarting', 'trial'].includes(progress),
+    ({ nodeId, progress, detail }) =>
+      lacking.includes(nodeId) &&
+      !isHeld({ detail }) &&
+      !['off', 'unable', 'refused', 'restarting', 'trial'].includes(progress),
   )
   const until = reasonOf(context, wait)
   // Whichever node has the release first reboots first.
   const message =
-    first === undefined || until.reason === 'Getting'
+    first === undefined || until.reason === 'Getting' || until.reason === 'Held'
       ? `Rolling out ${what}. Waiting ${until.text}.`
       : `Rolling out ${what}. Next to reboot: ${name(first.nodeId)}. Waiting ${until.text}.`
   return { state: until.isCalm ? 'going' : 'waiting', reason: until.reason, message, hint: until.hint ?? '' }
@@ -237,8 +241,17 @@ function gettingReason(context: RolloutContext, nodes: readonly NodeId[]): Until
   const getting = active.filter(({ progress }) => progress !== 'resting')
   if (getting.length > 0) {
     const names = listed(getting.map(({ nodeId }) => name(nodeId)))
-    const text = `until ${getting.length === 1 ? names : `one of ${names}`} has downloaded it`
+    const step = restartOf(context.rollout) === undefined ? 'has downloaded it' : 'is ready for it'
+    const text = `until ${getting.length === 1 ? names : `one of ${names}`} ${step}`
     return { reason: 'Getting', text, isCalm: true }
+  }
+  const holds = [...Map.groupBy(active.filter(isHeld), ({ detail }) => withoutStop(detail))].map(
+    ([hold, held]) => `${listed(held.map(({ nodeId }) => name(nodeId)).toSorted())}, ${hold}`,
+  )
+  if (holds.length > 0) {
+    const hint =
+      'End the hold in Kubernetes, or override it with `muster rollout resume --ignore-holds --key FILE`.'
+    return { reason: 'Held', text: `for ${listed(holds, 3)}`, isCalm: false, hint }
   }
   if (active.length > 0) {
     const text = `to retry: ${listed(active.map(({ nodeId }) => name(nodeId)))} could not reboot at the last attempt`

@@ -1,6 +1,7 @@
 import type { Release, ReleaseState } from '../../core/model/rollout.ts'
 import type { Installations, Installed, PrepareWork, Releases } from '../../core/ports.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
+import type { TextFile } from '../ports.ts'
 import type { MachineReboot } from './machine-reboot.ts'
 
 /** One kind of release on this machine. What it knows, it reads from the disk, so that every step can be repeated. */
@@ -23,6 +24,8 @@ export interface ReleasePartsInit {
   /** Whether the running image or configuration is on trial, and may still be rolled back automatically. */
   readonly isOnTrial: () => Promise<boolean>
   readonly restart: Pick<MachineReboot, 'isUnderWay' | 'begin' | 'cancel' | 'perform'>
+  /** Names the last rolling restart for which this machine has rebooted. */
+  readonly restarted: TextFile
   readonly say: (line: string) => void
 }
 
@@ -44,10 +47,12 @@ export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, '
       const release = releases[kind]
       return release === null ? [] : [{ part: init[kind], release }]
     })
+  const isRestartDue = async ({ restart }: Releases): Promise<boolean> =>
+    restart !== undefined && (await init.restarted.load()) !== restart
   return {
     async look(releases) {
       if ((await init.restart.isUnderWay()) || (await init.isOnTrial())) return { state: 'trial', detail: '' }
-      const found: Installed[] = []
+      const found: Installed[] = (await isRestartDue(releases)) ? [{ state: 'ready', detail: '' }] : []
       for (const { part, release } of wanted(releases)) found.push(await part.look(release))
       const [first] = found.toSorted(
         (a, b) => statePrecedence.indexOf(a.state) - statePrecedence.indexOf(b.state),
@@ -91,7 +96,11 @@ export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, '
         init.say(errorText(error))
       }
     }
-    if (!isStarting)
+    if (await isRestartDue(releases))
+      await init.restarted.save(releases.restart!).catch((error: unknown) => {
+        if (!isStarting) throw error
+      })
+    else if (!isStarting)
       throw new MusterError('ERR_RELEASE_NOT_READY', { detail: 'the prepared release has been replaced' })
   }
 }

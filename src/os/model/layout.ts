@@ -164,6 +164,8 @@ export const configPaths = {
   goodConfig: 'cloud-config.good.json',
   /** JSON: the configuration from a rollout, until it passes its trial (`config-trial.ts`). */
   siteConfig: 'site-config.json',
+  /** `Restart.at` of the last rolling restart for which the machine has rebooted. */
+  restarted: 'restarted',
   /** A directory: chunk lists and small files of releases, to serve them to peers (`src/os/releases/`). */
   releases: 'releases',
   machineId: 'machine-id',

@@ -13,5 +13,10 @@ export function signRelease(image: Release, key: KeyObject): SignedRelease {
 export function signerOf({ image, signature }: SignedRelease, keys: readonly string[]): string | undefined {
   const bytes = signedBytes('muster/release/1', image)
   const signer = keys.map((pem) => createPublicKey(pem)).find((key) => verify(null, bytes, key, signature))
-  return signer && Buffer.from(signer.export({ format: 'jwk' }).x ?? '', 'base64url').toString('hex')
+  return signer && keyInHex(signer)
+}
+
+/** A public image key as plans name it. */
+export function keyInHex(key: KeyObject): string {
+  return Buffer.from(key.export({ format: 'jwk' }).x ?? '', 'base64url').toString('hex')
 }

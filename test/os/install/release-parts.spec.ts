@@ -43,7 +43,9 @@ function machine(image: ReleaseState, config: ReleaseState, fault?: 'i' | 'c', i
     cancel: async () => void (isRestarting = false),
     perform: async () => void done.push('reboot') as never,
   }
+  let restarted: string | undefined
   const releases = releasesOfMachine({
+    restarted: { load: async () => restarted, save: async (text) => void (restarted = text) },
     image: part,
     config: part,
     isOnTrial: async () => isOnTrial,

@@ -54,6 +54,7 @@ function wishOf(statement: Statement, plan: ClusterPlan | undefined): string | u
     case 'access':
       return 'change the access settings'
     case 'rollout':
+      if (!hasTarget(statement) && statement.channel?.isDelegated) return 'delegate upgrades to Kubernetes'
       if (!hasTarget(statement)) return statement.channel ? 'follow a channel' : 'end the rollout'
       return `${statement.isPaused ? 'pause the rollout of' : 'roll out'} ${targetText(statement)}`
     case 'ban':
@@ -109,7 +110,7 @@ export function requestsApplied(before: ClusterPlan, after: ClusterPlan): readon
     const version = rollout.image?.version ?? ''
     drafts.push({
       code: 'ChannelFollowed',
-      text: `The channel has a newer image: rolling out ${version}.`,
+      text: `${rollout.channel?.isDelegated ? 'The Rollout object names' : 'The channel has'} a newer image: rolling out ${version}.`,
       fields: { version },
     })
   } else if (rollout.serial !== previous.serial)
@@ -206,11 +207,14 @@ function rolloutChanges(
   is: RolloutSettings,
   name: (id: NodeId) => string,
 ): readonly string[] {
-  const isSameTarget = was.image?.id === is.image?.id && was.config?.id === is.config?.id
+  const isSameTarget =
+    was.image?.id === is.image?.id && was.config?.id === is.config?.id && was.restart?.at === is.restart?.at
   const verb = is.isPaused ? 'paused' : isSameTarget ? 'resumed' : 'started'
   const ending = hasTarget(was) ? ['ended the rollout'] : []
   const channel =
-    is.channel === undefined ? 'stopped following the channel' : `set the channel to ${is.channel.reference}`
+    is.channel === undefined
+      ? `stopped following ${was.channel?.isDelegated ? 'the Rollout object' : 'the channel'}`
+      : `${is.channel.isDelegated ? 'let Kubernetes choose images from' : 'set the channel to'} ${is.channel.reference}`
   // The check is a command line, which may contain a secret.
   const shown = ({ pace }: RolloutSettings): object => ({
     ...pace,
@@ -221,6 +225,9 @@ function rolloutChanges(
   return [
     ...(hasTarget(is) ? [`${verb} the rollout of ${targetText(is)}`] : ending),
     ...(sameData(was.channel, is.channel) ? [] : [channel]),
+    ...(is.ignoresHoldsIn === undefined || is.ignoresHoldsIn === was.ignoresHoldsIn
+      ? []
+      : ['overrode all holds']),
     ...strategy.map((change) => `changed ${change}`),
     ...(was.pace.check === is.pace.check ? [] : ['changed the check command']),
     ...(sameData(was.without, is.without) ? [] : [`excluded ${listed(is.without.map(name)) || 'no node'}`]),

@@ -1,18 +1,18 @@
-import { checkImage } from '../../../api/check-image.ts'
 import type { RolloutItem, RolloutResource } from '../../../api/resources.ts'
 import type { Logger } from '../../../components/index.ts'
 import type { OpenPublished, PublishedImage } from '../../../components/registry.ts'
 import type { ChannelReport } from '../../../core/input.ts'
 import type { ShownChannel } from '../../../core/model/channel.ts'
-import { isMovedBack, isNewer } from '../../../core/model/channel.ts'
+import { isMovedBack } from '../../../core/model/channel.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import type { Channel, Rollout } from '../../../core/model/rollout.ts'
-import { isRunning } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import { messageOf, MusterError } from '../../../errors/index.ts'
 import { backoffMs } from '../../../system/backoff.ts'
 import { askedPauseMs } from '../../../system/refusal.ts'
 import type { Controller } from '../../runtime/controller.ts'
+import type { Choice } from '../rollout-object/choice.ts'
+import { blockerOf, refusalOf, shownFailure } from './channel-refusals.ts'
 import { retries } from './failures.ts'
 import type { Time } from '../../../system/time.ts'
 import { isMixed } from '../../../api/site-architectures.ts'
@@ -31,6 +31,8 @@ export interface ChannelSituation {
   readonly rollout: Rollout
   /** Whether this node is to ask the registry. */
   readonly isPoller: boolean
+  /** In a delegated rollout, what the Rollout object names. It is the `reference` of the channel above. */
+  readonly choice?: Choice
 }
 
 export interface ChannelPollerInit {
@@ -58,6 +60,8 @@ export class ChannelPoller implements Controller {
   /** The image of the rollout. It stays open if the tag moves on. */
   #target: PublishedImage | undefined
   #channel: Channel | undefined
+  /** The reference of the last poll. */
+  #asked: string | undefined
   #pollAt = 0
   #recheckAt = 0
   /** The version that the tag last had. A failed poll must not continue a rollout that the tag has stopped. */
@@ -105,7 +109,7 @@ export class ChannelPoller implements Controller {
     const channel = isPoller === true ? rollout?.channel : undefined
     if (!sameData(channel, this.#channel)) {
       // A download may have begun before this node noticed that it polls.
-      if (this.#channel !== undefined) this.#keep(undefined, undefined)
+      if (this.#channel !== undefined || channel?.reference !== this.#asked) this.#keep(undefined, undefined)
       this.#channel = channel
       this.#tagged = undefined
       this.#pollAt = time.now() + settleMs
@@ -122,8 +126,9 @@ export class ChannelPoller implements Controller {
         time.now() + Math.max(askedMs, Math.min(1_000 * channel.intervalSeconds, this.#backoffMs()))
       if (askedMs > recheckMs) this.#recheckAt = time.now() + askedMs
     }
-    const current = situation()?.rollout
-    if (current !== undefined && sameData(current.channel, channel)) this.#report(this.#judge(current))
+    const { rollout: current, choice } = situation() ?? {}
+    if (current !== undefined && sameData(current.channel, channel))
+      this.#report(choice ? this.#judgeChoice(current, choice) : this.#judge(current))
   }
 
   #isDue(): boolean {
@@ -131,6 +136,10 @@ export class ChannelPoller implements Controller {
     const now = time.now()
     if (now < Math.min(this.#pollAt, this.#recheckAt)) return false
     this.#recheckAt = now + recheckMs
+    // The object's tag is resolved once.
+    const isPinned =
+      this.#channel?.isDelegated === true && this.#found !== undefined && 'image' in this.#found
+    if (isPinned) this.#pollAt = this.#recheckAt
     return (
       now >= this.#pollAt || progress().items.some((item) => ['getting', 'ready'].includes(item.progress))
     )
@@ -150,15 +159,23 @@ export class ChannelPoller implements Controller {
   }
 
   #poll({ reference }: Channel, { without }: Rollout): Promise<void> {
+    const { situation } = this.#init
+    const digest = situation()?.choice?.digest
+    const pin = digest && !reference.includes('@') ? `@${digest}` : ''
+    // The object may name another image by the time that the registry answers.
+    const isWanted = (): boolean => situation()?.rollout.channel?.reference === reference
     const poll = async (): Promise<void> => {
+      this.#asked = reference
       const before = this.#found
       const needsSet = isMixed(this.#init.progress().items, without)
       const isOpen = before !== undefined && 'image' in before && isImageSet(before.image.id) === needsSet
       if (isOpen && (await before.isCurrent())) return
-      this.#keep(await this.#init.open(`${reference}${needsSet ? imageSetSuffix : ''}`), this.#target)
+      const found = await this.#init.open(`${reference}${pin}${needsSet ? imageSetSuffix : ''}`)
+      if (isWanted()) this.#keep(found, this.#target)
+      else await found.close()
     }
     this.#polling ??= poll()
-      .catch((error: unknown) => this.#keep({ error }, this.#target))
+      .catch((error: unknown) => (isWanted() ? this.#keep({ error }, this.#target) : undefined))
       .finally(() => (this.#polling = undefined))
     return this.#polling
   }
@@ -174,30 +191,29 @@ export class ChannelPoller implements Controller {
     const has = `The channel has image ${image.version}`
     const shown = (message: string): ShownChannel => ({ isReached: true, message, ...tag })
     if (image.id === rollout.image?.id) return { shown: shown(`${has}.`) }
-    const blocker = this.#blockerOf(found, rollout)
+    const blocker = blockerOf(found, rollout, this.#init.progress)?.message
     if (blocker !== undefined) return { shown: shown(`${has}, which is not rolled out: ${blocker}`) }
     return { shown: shown(`${has}, which is next.`), offer: { since: rollout.since, image, signature } }
   }
 
-  /** Why an image is not offered; undefined if it is. */
-  #blockerOf(found: PublishedImage, rollout: Rollout): string | undefined {
-    const { channel, config, failures, without } = rollout
-    if (found.key !== channel?.key)
-      return 'it is signed by another image key than the one that the site follows.'
-    if (!isNewer(rollout, found.image))
-      return `it is not newer than ${rollout.image?.version ?? channel.after}.`
-    if (rollout.isPaused) return 'the rollout is paused.'
-    const progress = this.#init.progress()
-    if (progress.serial > progress.applied) return "the operator's request comes first."
-    // A new image would clear the failure, and the next node would try the same configuration.
-    const failed = progress.items.filter(({ nodeId }) => failures.some((one) => one.nodeId === nodeId))
-    if (config !== null && failed.some(({ system }) => !isRunning(system ?? undefined, 'config', config)))
-      return 'the rollout of a configuration has failed.'
-    try {
-      checkImage({ ...found, release: found.image }, progress, without)
-      return undefined
-    } catch (error) {
-      return messageOf(error)
+  #judgeChoice(rollout: Rollout, { id: of, isSuspended }: Choice): ChannelReport {
+    const found = this.#found
+    if (found === undefined) return {}
+    if ('error' in found) {
+      const { reason, message } = refusalOf(found.error)
+      return {
+        shown: { ...shownFailure(found.error), message, choice: { of, reason, digest: '', imageId: '' } },
+      }
+    }
+    const { image, signature } = found
+    const isTarget = image.id === rollout.image?.id
+    const blocker = isTarget ? undefined : blockerOf(found, rollout, this.#init.progress)
+    const choice = { of, reason: blocker?.reason ?? 'Accepted', digest: digestIn(found), imageId: image.id }
+    const message = `Image ${image.version} is ${blocker ? `not rolled out: ${blocker.message}` : 'chosen.'}`
+    const isOffered = !isTarget && blocker === undefined && !isSuspended
+    return {
+      shown: { isReached: true, message, choice },
+      ...(isOffered && { offer: { since: rollout.since, image, signature } }),
     }
   }
 
@@ -249,14 +265,6 @@ export class ChannelPoller implements Controller {
   }
 }
 
-/** Another node would find the same if the registry has answered. */
-function shownFailure(error: unknown): ShownChannel {
-  const code = error instanceof MusterError ? error.code : ''
-  if (code === 'ERR_SITE_SIGNATURE')
-    return {
-      isReached: true,
-      message: "The channel's image is ignored: no image key of this site has signed it.",
-    }
-  const isLocal = ['ERR_REGISTRY_UNREACHABLE', 'ERR_REGISTRY_SETTINGS', 'ERR_REGISTRY_DENIED'].includes(code)
-  return { isReached: !isLocal, message: messageOf(error) }
+function digestIn({ pinned }: PublishedImage): string {
+  return /sha256:\w+/.exec(pinned)?.[0] ?? ''
 }

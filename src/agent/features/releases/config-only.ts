@@ -28,10 +28,10 @@ export interface ConfigOnlyInit {
 export function configOnlyInstallations({ site, checkHealth, restartAgent }: ConfigOnlyInit): Installations {
   return {
     keepsPods: true,
-    look: async ({ image, config }) => {
+    look: async ({ image, config, restart }) => {
       if (await site.isOnTrial()) return { state: 'trial', detail: '' }
       const found = config && (await site.look(config))
-      const isOver = found === null || (found.state === 'done' && image !== null)
+      const isOver = found === null || (found.state === 'done' && (image !== null || restart !== undefined))
       return isOver ? { state: 'foreign', detail: '' } : found
     },
     prepare: async ({ config }, work) => {

@@ -14,6 +14,7 @@ import { notYet } from '../../api/respond.ts'
 import type { Controller, NextPass } from '../../runtime/controller.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import type { BackupController } from '../backups/controller.ts'
+import type { RolloutWatch } from '../rollout-object/watch.ts'
 import type { ChannelSituation } from './channel-poller.ts'
 import { type ConfigHealth, configOnlyInstallations, configTrial } from './config-only.ts'
 import { Intake } from './intake.ts'
@@ -26,6 +27,7 @@ export async function releasesFeature(
   context: Context,
   others: Pick<ReleaseControllerInit, 'node' | 'pods' | 'board'> & {
     readonly backups: BackupController
+    readonly holds: RolloutWatch
   },
 ): Promise<Serving<Paths> & { readonly system: ReleaseController; readonly intake: Intake }> {
   const { agent, ownConfig, installations, token, time } = context
@@ -37,7 +39,7 @@ export async function releasesFeature(
     installations &&
     new (await import('./channel-poller.ts')).ChannelPoller({
       ...context,
-      situation: () => channelSituation(context.glance()),
+      situation: () => channelSituation(context.glance(), others.holds),
       report: (report) => agent.push({ kind: 'channel', report }),
       progress,
       open,
@@ -83,11 +85,18 @@ export async function releasesFeature(
   }
 }
 
-function channelSituation({ chain, membership }: NodeGlance): ChannelSituation | undefined {
+function channelSituation(
+  { chain, membership }: NodeGlance,
+  watch: RolloutWatch,
+): ChannelSituation | undefined {
   const body = chain.newest?.plan.body
   if (body?.rollout?.channel === undefined) return undefined
   const isPoller = pollersOf(body, membership).some(({ nodeId }) => nodeId === membership.self)
-  return { rollout: rolloutOf(body), isPoller }
+  const [rollout, channel] = [rolloutOf(body), body.rollout.channel]
+  if (channel.isDelegated !== true) return { rollout, isPoller }
+  const choice = watch.choice()
+  if (choice === undefined || 'reason' in choice) return undefined
+  return { rollout: { ...rollout, channel: { ...channel, reference: choice.reference } }, isPoller, choice }
 }
 
 function healthOf({ status, connected }: Context): ConfigHealth {

@@ -1,5 +1,6 @@
 import type { Hash } from '../../../core/model/ids.ts'
 import type { ReleaseState, SystemIntent, SystemReport } from '../../../core/model/rollout.ts'
+import { heldBy } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import type {
   Distribution,
@@ -17,6 +18,7 @@ import type { Uses } from '../../runtime/feature.ts'
 import { drainMsDefault } from '../nodes/drain.ts'
 import type { OwnNode } from '../nodes/own-node.ts'
 import type { PodHealth } from '../pods/health.ts'
+import type { RolloutWatch } from '../rollout-object/watch.ts'
 import { failureOf, retries } from './failures.ts'
 import { OperatorCheck } from './operator-check.ts'
 import type { ChunkFetcherInit } from '../../chunk-fetcher.ts'
@@ -60,6 +62,7 @@ export interface ReleaseControllerInit
   readonly backups?: { readonly isRolloutWaiting: boolean }
   readonly pods?: Pick<PodHealth, 'watch'>
   readonly board?: OperationBoard
+  readonly holds?: Pick<RolloutWatch, 'hold' | 'refresh' | 'onChange'>
 }
 
 /**
@@ -113,6 +116,10 @@ export class ReleaseController implements MachineSystem, Controller {
     this.#fetcher = new ChunkFetcher({ chunks, time, origin, sources: () => this.#intent?.sources ?? [] })
     this.check = new OperatorCheck({ ...init, onResult: () => this.#sendReport() })
     signal.addEventListener('abort', () => this.#preparing.abort())
+    init.holds?.onChange(() => {
+      this.#sendReport()
+      if (this.#status?.state === 'ready') this.wakeup.wake()
+    })
   }
 
   readChunk(chunk: Hash): Promise<Uint8Array | undefined> {
@@ -207,8 +214,12 @@ export class ReleaseController implements MachineSystem, Controller {
     this.#attempts = this.#retryAt = 0
     this.#downloadError = ''
     const delayMs = this.#setStatus(found)
-    const lease = this.#intent?.turn ?? null
+    const lease = this.#usableLease()
     return found.state === 'ready' && lease !== null ? this.#restart(releases, lease, pass) : delayMs
+  }
+
+  #usableLease(): number | null {
+    return this.#init.holds?.hold() === undefined ? (this.#intent?.turn ?? null) : null
   }
 
   async #prepare(releases: Releases, pass: Pass): Promise<number> {
@@ -254,12 +265,13 @@ export class ReleaseController implements MachineSystem, Controller {
    * the core gives it to no other node.
    */
   async #restart(releases: Releases, lease: number, pass: Pass): Promise<number> {
-    const { installations, node, logger, time } = this.#init
-    const isRequested = (): boolean => this.#isRequested(releases) && this.#intent?.turn === lease
+    const { installations, node, logger, time, holds } = this.#init
+    const isRequested = (): boolean => this.#isRequested(releases) && this.#usableLease() === lease
     this.#lease = lease
     this.#sendReport()
     await this.#awaitBackup(isRequested, pass)
     await this.#awaitPods(isRequested, pass)
+    await holds?.refresh()
     const drainUntil = time.now() + drainMsMax
     while (isRequested()) {
       const { isOver, message } =
@@ -270,6 +282,8 @@ export class ReleaseController implements MachineSystem, Controller {
         await pass.pause(drainPauseMs)
         continue
       }
+      await holds?.refresh()
+      if (!isRequested()) break
       logger.info(
         { reason: 'Restarting' },
         `${installations.keepsPods === true ? 'restarting the agent' : 'rebooting'} to apply the rollout. ${message}`,
@@ -337,13 +351,15 @@ export class ReleaseController implements MachineSystem, Controller {
   #sendReport(): void {
     if (this.#intent === undefined || this.#status === undefined || this.#init.signal.aborted) return
     const { serial, number: answers } = this.#intent
-    const report = { answers, serial, ...this.#status, turn: this.#lease, check: this.check.result }
+    const hold = this.#status.state === 'ready' && !this.#isRestarting ? this.#init.holds?.hold() : undefined
+    const status = hold === undefined ? this.#status : { ...this.#status, detail: `${heldBy}${hold}` }
+    const report = { answers, serial, ...status, turn: this.#lease, check: this.check.result }
     if (sameData(report, this.#report)) return
     this.#report = report
     this.#onReport(report)
   }
 }
 
-function releasesOf({ image, config }: SystemIntent): Releases {
-  return { image, config }
+function releasesOf({ image, config, restart }: SystemIntent): Releases {
+  return { image, config, ...(restart !== undefined && { restart }) }
 }

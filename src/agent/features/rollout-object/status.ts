@@ -1,0 +1,144 @@
+import type { RolloutItem, RolloutResource } from '../../../api/resources.ts'
+import type { ObjectCondition, RolloutObject, RolloutStatus } from '../../../components/kubernetes.ts'
+import { rolloutStatusText } from '../../../core/status/rollout-machine.ts'
+import { architectureNamed } from '../../../system/architectures.ts'
+import { imageIdPrefix } from '../../../system/image-set-id.ts'
+import { type Asked, choiceOf, type Finding, repositoryOf } from './choice.ts'
+
+export interface StatusInput {
+  readonly object: RolloutObject
+  /** The spec in force; undefined without a delegation. */
+  readonly asked: Asked | undefined
+  readonly rollout: RolloutResource
+  /** Why the exported configuration is not in the plan; null if it is, or there is none. */
+  readonly config: Finding | null
+  readonly now: string
+  readonly scrub: (text: string) => string
+}
+
+/** The reasons that need a person, with what to do unless their message says so. Any other ends by waiting. */
+const stalls: Readonly<Record<string, string>> = {
+  NotDelegated: 'Run `muster rollout delegate --repository oci:REGISTRY/REPOSITORY`.',
+  InvalidImage: 'Write spec.image as REGISTRY/REPOSITORY:TAG.',
+  OtherRepository: 'Correct spec.image, or run `muster rollout delegate` again.',
+  ImageNotFound: 'Correct spec.image, or push the image.',
+  ImageUnsigned: "Build and push it with the site's image key.",
+  ImageOlder:
+    'No node is downgraded, and an unfinished rollout stops. Build that state again with a higher version, or run `muster rollout abort` and delegate again.',
+  ImageRefused: 'Name another image.',
+  VersionSkew: '',
+  RequestStale: 'It does nothing. Run `muster config apply --export` again, or delete the Secret.',
+  RequestRefused: 'Run `muster config apply --export` again, or delete the Secret.',
+  Halted: '',
+  NotBack: '',
+  ServerCannot: '',
+  SomeCannot: '',
+}
+
+const pendingNodesMax = 20
+
+/** The status of the Rollout object. It contains no age, so it is the same for as long as nothing happens. */
+export function statusOf(input: StatusInput): RolloutStatus {
+  const { object, rollout, config, scrub } = input
+  const { resolved, finding } = judgeSpec(input)
+  const findings = [finding, config, progressOf(input)].filter((one) => one !== undefined && one !== null)
+  const nodes = rollout.items.filter(takesPart)
+  const pending = rollout.state === 'none' ? [] : nodes.filter(({ progress }) => progress !== 'done')
+  const running = [...new Set(nodes.flatMap(({ system }) => system?.version ?? []))]
+  const version = rollout.image?.version ?? (running.length === 1 ? running[0] : undefined)
+  const pendingNodes = pending
+    .map((node) => ({ name: node.name, status: scrub(rolloutStatusText(node)) }))
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    .slice(0, pendingNodesMax)
+  // A new image is the remedy for the rollout before it, whose halt must not fail the new generation.
+  const stalled = [finding, config].find((one) => one && Object.hasOwn(stalls, one.reason))
+  return {
+    observedGeneration: object.metadata.generation,
+    ...(rollout.channel?.isDelegated && { repository: repositoryOf(rollout.channel) }),
+    ...(resolved && { resolved }),
+    ...(version !== undefined && { version }),
+    ...(rollout.config && { configuration: rollout.config.version }),
+    nodes: nodes.length,
+    updatedNodes: nodes.length - pending.length,
+    ...(pendingNodes.length > 0 && { pendingNodes }),
+    conditions: conditionsOf(stalled ?? findings[0]!, input),
+  }
+}
+
+function takesPart({ progress }: RolloutItem): boolean {
+  return progress !== 'foreign' && progress !== 'left-out'
+}
+
+/** What the spec's image was resolved to, and why it is not the plan's image, if it is not. */
+function judgeSpec({
+  object,
+  asked,
+  rollout,
+}: StatusInput): Pick<Asked, 'resolved'> & { readonly finding?: Finding } {
+  const { channel, poller } = rollout
+  if (!channel?.isDelegated) {
+    const message = `The spec has no effect, because the operator has not delegated upgrades. ${rollout.message}`
+    return object.spec?.image || object.spec?.suspend ? { finding: { reason: 'NotDelegated', message } } : {}
+  }
+  const choice = asked && choiceOf(asked, channel)
+  if (asked === undefined || choice === undefined) return {}
+  if ('reason' in choice) return { finding: choice }
+  const image = asked.spec.image!
+  const found = poller?.choice?.of === choice.id ? { ...poller.choice, message: poller.message } : undefined
+  const resolved = found?.imageId ? { image, digest: found.digest, id: found.imageId } : asked.resolved
+  if (resolved && isTarget(resolved.id, rollout)) return { resolved }
+  // No image is taken while a node reboots, so one that does not come back is what stands in the way.
+  if (rollout.reason === 'NotBack') return { resolved }
+  if (found === undefined) {
+    const message = `Waiting until ${poller?.name ?? 'a node with a muster image'} has looked up ${image}.`
+    return { resolved, finding: { reason: 'Resolving', message } }
+  }
+  const suspended = {
+    reason: 'Suspended',
+    message: `${found.message} It is not rolled out while spec.suspend is true.`,
+  }
+  return { resolved, finding: found.reason === 'Accepted' && choice.isSuspended ? suspended : found }
+}
+
+/** A plan has no image after a failed one was dropped. */
+function isTarget(id: string, { image, items }: RolloutResource): boolean {
+  const runsIt = ({ system, arch }: RolloutItem): boolean =>
+    system !== null && imageIdPrefix(id, architectureNamed(arch)).startsWith(system.imageId)
+  return image === null ? items.filter(takesPart).every(runsIt) : image.id === id
+}
+
+function progressOf({ rollout, asked }: StatusInput): Finding {
+  const { serial, applied, reason, message, hint } = rollout
+  if (serial > applied)
+    return { reason: 'Pending', message: "Waiting for the voters to apply the operator's request." }
+  if (reason === 'Done' || reason === 'NothingOrdered') return { reason: 'Succeeded', message }
+  return {
+    reason: reason === 'Held' && asked?.spec.suspend ? 'Suspended' : reason,
+    message: `${message} ${hint}`.trim(),
+  }
+}
+
+function conditionsOf(
+  { reason, message }: Finding,
+  { object, asked, now, scrub }: StatusInput,
+): readonly ObjectCondition[] {
+  const remedy = Object.hasOwn(stalls, reason) ? stalls[reason] : undefined
+  const isRemembered = object.spec === undefined && Object.keys(asked?.spec ?? {}).length > 0
+  const note = isRemembered && 'The object was deleted, and its last spec applies until it gets another.'
+  const condition = (type: ObjectCondition['type'], status: ObjectCondition['status']): ObjectCondition => ({
+    type,
+    status,
+    reason,
+    message: scrub([message, remedy, note].filter(Boolean).join(' ')),
+    observedGeneration: object.metadata.generation,
+    lastTransitionTime:
+      object.status?.conditions?.find((one) => one.type === type && one.status === status)
+        ?.lastTransitionTime ?? now,
+  })
+  if (reason === 'Succeeded') return [condition('Ready', 'True')]
+  if (remedy !== undefined) return [condition('Ready', 'False'), condition('Stalled', 'True')]
+  return [
+    condition('Ready', reason === 'RegistryFailed' ? 'False' : 'Unknown'),
+    condition('Reconciling', 'True'),
+  ]
+}

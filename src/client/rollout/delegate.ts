@@ -1,0 +1,78 @@
+import { createPublicKey } from 'node:crypto'
+import type { RolloutResource } from '../../api/resources.ts'
+import { orElse } from '../../core/model/or-else.ts'
+import { targetText } from '../../core/status/rollout-machine.ts'
+import { MusterError, usage } from '../../errors/index.ts'
+import { parseReference } from '../../os/registry/reference.ts'
+import { keyInHex } from '../../os/wiring/release-signature.ts'
+import type { Session } from '../session.ts'
+import type { DelegateOptions } from '../types.ts'
+import { awaitApplied } from './follow.ts'
+import { referenceLengthMax } from './registry-image.ts'
+import {
+  abortedRollout,
+  excludedAfter,
+  readClusterRollout,
+  submitRollout,
+  supportedStrategy,
+} from './requests.ts'
+
+/** How soon an image that could not be opened is tried again: its build may still be pushing it. */
+const intervalSeconds = 30
+
+/** An unfinished rollout goes on, and settings that are not given keep their values. Throws ERR_USAGE, ERR_ROLLOUT_LEVEL. */
+export async function delegateRollout(
+  session: Session,
+  repository: string,
+  options: DelegateOptions,
+): Promise<RolloutResource> {
+  const reference = repositoryOf(repository)
+  const operatorKey = await session.key()
+  const current = await readClusterRollout(session)
+  const pace = { ...current.pace, ...supportedStrategy(current, options) }
+  const without = excludedAfter(current, current.without, options)
+  const key = await imageKeyOf(session, options)
+  // Any request clears the failures, and the next node would try what has failed.
+  const { image, config } = current.state === 'halted' ? abortedRollout(current) : current
+  if (current.state === 'halted')
+    session.warn(
+      'failed-release-dropped',
+      `the halted rollout of ${targetText(current)} ends, and is not tried again`,
+    )
+  if (current.channel !== undefined && current.channel.reference !== reference)
+    session.warn('channel-ended', `the site will no longer follow ${current.channel.reference}`)
+  const after = (image === null ? current.image?.version : undefined) ?? current.channel?.after ?? ''
+  const channel = { reference, key, intervalSeconds, after, isDelegated: true }
+  return awaitApplied(
+    session,
+    await submitRollout(session, operatorKey, current, { image, config, pace, without, channel }),
+  )
+}
+
+function repositoryOf(text: string): string {
+  const name = text.replace(/^oci:(\/\/)?/, '')
+  const { registry, repository } = parseReference(`oci:${name}`)
+  const reference = `oci:${registry}/${repository}`
+  if (/[:@][^/]*$/.test(name)) throw usage(`the Rollout object chooses the tag, so delegate ${reference}`)
+  if (reference.length > referenceLengthMax)
+    throw usage(`the repository's name is longer than ${referenceLengthMax} characters`)
+  return reference
+}
+
+/** A key that only the node has named must be confirmed, because the operator key signs it. */
+async function imageKeyOf(session: Session, { imageKey }: DelegateOptions): Promise<string> {
+  const hexOf = (pem: string): string => orElse(() => keyInHex(createPublicKey(pem)), '')
+  const trusted = new Set((await session.call('GET /v1/image-keys')).keys.map(hexOf).filter(Boolean))
+  const [key] = trusted
+  if (key === undefined) throw new MusterError('ERR_SITE_ENTRY')
+  if (imageKey !== undefined) {
+    if (trusted.has(hexOf(imageKey))) return hexOf(imageKey)
+    throw usage(
+      'this is not an image key that the node trusts. After a change of that key, run `muster rollout start` first',
+    )
+  }
+  if (trusted.size > 1) throw usage('the node trusts several image keys: choose one with --verify-key FILE')
+  const text = `The request accepts every newer image of this key, as the node reports it:\n  key: ${key}\n`
+  await session.confirm({ action: 'settings', nodes: [], addresses: [], settings: { key }, text })
+  return key
+}
