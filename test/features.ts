@@ -35,6 +35,7 @@ export const features: Readonly<Record<string, Step>> = {
   'backups and moves of volumes': lab('application', 'backups and moves of a database'),
   'trial restores': lab('application', 'trial restore'),
   backups: lab('small-site', 'the worker keeps the backups'),
+  'rollouts in Kubernetes': lab('application', 'the Rollout object'),
   channels: lab('small-site', 'follows a channel'),
   'network boot': lab('small-site', 'serves its image to a new machine'),
   'recovery keys': lab('small-site', 'keeps the recovery key'),

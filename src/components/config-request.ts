@@ -1,4 +1,3 @@
-import { wrapFileKey } from '../adapters/backups/age-keys.ts'
 import { configSecret } from '../adapters/k3s/rollout-objects.ts'
 import type { NodeId } from '../core/model/ids.ts'
 
@@ -16,6 +15,7 @@ export async function configSecretOf(
   { servers, operator }: { readonly servers: readonly NodeId[]; readonly operator: string },
 ): Promise<string> {
   const { name, namespace, type, versionKey } = configSecret
+  const { wrapFileKey } = await import('../adapters/backups/age-keys.ts')
   const sealed = await wrapFileKey(Buffer.from(JSON.stringify(request)), servers, [operator])
   return `# Written by \`muster config apply --export\`. It is signed and encrypted, so it can be committed.
 apiVersion: v1

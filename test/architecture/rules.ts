@@ -71,6 +71,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/model',
     'os/ports',
     'os/disk',
+    'os/registry',
     'os/releases',
     'os/secure',
     'os/install',

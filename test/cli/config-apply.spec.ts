@@ -1,6 +1,6 @@
 // Proves `muster config apply`: what is refused before anything is signed, what a dry run shows and hides, and that one order
 // keeps what the other kind has brought.
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { RolloutItem, RolloutResource } from '../../src/api/resources.ts'
@@ -235,4 +235,13 @@ describe('before anything is sent or signed', () => {
     expect(await site.agent.run('config', 'apply', '--site', file)).toMatchObject({ code: 2 })
     expect(await site.agent.run('config', 'apply')).toMatchObject({ code: 2 })
   })
+})
+
+it('exports over no file but an earlier request', async () => {
+  const text = textOf(', log_level: debug')
+  expect(await apply(text, '--export', file)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('a file of its own'),
+  })
+  expect([readFileSync(file, 'utf8'), site.orders]).toEqual([text, []])
 })

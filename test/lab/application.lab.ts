@@ -13,6 +13,7 @@ import {
 } from './application/release-steps.ts'
 import { shopScenario } from './application/scenario.ts'
 import { steps } from './application/steps.ts'
+import { checkRolloutObject } from './steps/rollout-object.ts'
 
 // In CI, whole.lab.ts rolls out an image, and three later steps cut the power.
 const leftOut = isExhaustive ? /^bootstrap/ : /^bootstrap|^image rollout|^power cut/
@@ -23,6 +24,7 @@ const replacement = 'replacement from the first ISO'
 shopScenario('application', {
   'bootstrap, with an application on the ISO': installFromMedia,
   'app apply, and a broken release': (lab) => upgrade(lab).then(() => applyBroken(lab)),
+  'the Rollout object': checkRolloutObject,
   ...later,
   [replacement]: (lab) => steps[replacement](lab).then(() => checkNewNode(lab)),
   'app rollback': rollBack,

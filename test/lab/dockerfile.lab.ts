@@ -9,8 +9,15 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { BuildResult } from '../../src/os/image/build.ts'
 import { signingKey } from '../../src/os/image/signing.ts'
 import { imageToolsLacking } from '../support/image-tools.ts'
+import { startRegistry } from '../support/registry.ts'
 import { skipNote } from '../support/skip-note.ts'
-import { buildah, buildDockerfile, provideDefaultRoot } from '../vm/support/containers.ts'
+import {
+  buildah,
+  buildahEnvironment,
+  buildDockerfile,
+  provideDefaultRoot,
+  stepsOfPage,
+} from '../vm/support/containers.ts'
 
 const main = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 const hasBuildah = spawnSync('buildah', ['--version']).status === 0
@@ -74,6 +81,35 @@ describe.skipIf(lacking !== '')(`the default Dockerfile${skipNote(lacking)}`, ()
     const script = 'restic version; iscsiadm --version; ! id ubuntu && ! ls /usr/lib/muster/debian'
     const said = execFileSync('chroot', [at('unpacked'), 'sh', '-ec', script], { stdio: 'pipe' })
     expect(String(said)).toMatch(/^restic 0.*\niscsiadm version/)
+  })
+
+  it('is built, signed and pushed by the CI job of docs/guides/gitops.md', async () => {
+    await using registry = await startRegistry()
+    const steps = stepsOfPage('guides/gitops.md')
+    const job = `${steps.get('dockerfile')}${steps.get('job')}`
+      .replace('registry.example.com', registry.host)
+      .replace('--layers', '--layers --pull-never --build-arg FIRMWARE=')
+      .replace(/--k3s \S+/, '--k3s none')
+    const env = {
+      ...process.env,
+      ...buildahEnvironment(),
+      DOCKER_CONFIG: registry.dockerConfig,
+      VERSION: '1.4.0',
+      IMAGE_KEY: readFileSync(at('image.key'), 'utf8'),
+    }
+    mkdirSync(at('job'))
+    const shell = (script: string): string =>
+      execFileSync('sh', ['-ec', `muster() { ${process.execPath} ${main} "$@"; }\n${script}`], {
+        cwd: at('job'),
+        env,
+        encoding: 'utf8',
+        stdio: 'pipe',
+      })
+    shell(job)
+    expect(shell('unsquashfs -cat out/image/root.img etc/motd')).toBe('Shop floor\n')
+    expect(shell(`muster image inspect oci:${registry.host}/shop/os:1.4.0 -o json`)).toContain(
+      '"version": "1.4.0"',
+    )
   })
 
   it('gives two ordinary users the same image, from an archive and from a layout', () => {

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-const login = { username: 'operator', password: 'correct-horse' } as const
+export const login = { username: 'operator', password: 'correct-horse' } as const
 /** The login as `htpasswd -B` writes it. */
 const htpasswd = 'operator:$2b$04$34zDHnFXRv4JE5wBKz9X0OiwIE523uDxVX8a5gh2f3q7Rx8N9zmvO\n'
 

@@ -11,12 +11,15 @@ import { provideK3s } from '../../src/lab/host-programs.ts'
 import { switchOf } from '../../src/lab/hosts.ts'
 import { enterBatch } from '../../src/lab/namespaces.ts'
 import { addUpstream } from '../../src/lab/os/layer.ts'
+import { providePodTools } from '../../src/lab/pod-tools.ts'
 import { labHome } from '../../src/lab/state.ts'
 import { patience } from '../../src/lab/vm/up.ts'
 import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
+import { atGateway } from '../lab/support/registry.ts'
 import { checkRows, committedRows, moreRows, whileWriting, writeLedger } from '../lab/whole/ledger.ts'
 import { Owner } from '../lab/whole/owner.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
+import { login, startRegistry } from '../support/registry.ts'
 import { cableTo } from './support/lan-laptop.ts'
 import { mustExec, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
@@ -24,6 +27,9 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 const owner = new Owner('worker', 45)
 const muster = (words: string): Promise<string> => owner.on('laptop', `muster ${words}`)
 const kubectl = (words: string): Promise<string> => owner.on('h1', `kubectl -n ledger ${words}`)
+
+const registryPort = 5_000
+const registryHost = `${gateway.address4}:${registryPort}`
 
 /** Below `muster:`. The emulated machine takes an address of the rehearsal's network. */
 const settings = `${patience}  k3s: { evict_after: 30m }
@@ -35,6 +41,8 @@ write_files:
       [Network]
       Address=${address4Of(100)}/24
       Gateway=${gateway.address4}
+  - path: /etc/rancher/k3s/registries.yaml
+    content: '${JSON.stringify({ configs: { [registryHost]: { auth: login, tls: { insecure_skip_verify: true } } } })}'
 `
 
 const dismissals = [labHome.directoryOf(owner.name), owner.home].map(reapAfterThisProcess)
@@ -78,7 +86,7 @@ it.skipIf(isSkipped)(`an emulated worker keeps every row of its pod${skipNote}`,
       muster(`volume move ledger/rows --yes --to ${await onWorker('uname -n')}`),
     )
     await step('a backup', '1.0.0', () => muster('volume backup ledger/rows'))
-    await step('an OS upgrade', '1.1.0', () => rollOut('1.1.0'))
+    await step('an OS upgrade from Kubernetes', '1.1.0', () => choose('1.1.0'))
     await step('a failed upgrade', '1.1.0', () => expect(rollOut('1.2.0')).rejects.toThrow(/halted/i))
     expect(vms.console('m1')).toContain('the image cannot be mounted')
     await step('a power cut', '1.1.0', () => moreRows(owner.lab).then(() => vms.restart('m1')))
@@ -108,6 +116,31 @@ async function connect(vms: VmLab): Promise<void> {
   await enterBatch(switchOf(state), 'tuntap add cable mode tap\nlink set cable master lab0 up\n')
   const cable = ['qemu-system-x86_64', ...(await cableTo(vms, 'cable'))]
   await startInBackground(switchOf(state), cable, join(state.directory, 'cable.log'))
+}
+
+async function choose(version: string): Promise<void> {
+  await using registry = await startRegistry({
+    address: gateway.address4,
+    port: registryPort,
+    enter: atGateway(owner.lab),
+  })
+  const image = `${registryHost}/os:${version}`
+  const object = {
+    apiVersion: 'muster.internal/v1',
+    kind: 'Rollout',
+    metadata: { name: 'os' },
+    spec: { image },
+  }
+  await owner.on(
+    'laptop',
+    `PATH=$PATH:${await providePodTools(console.log)}
+    muster iso --base ${owner.home}/${version}/muster.base
+    DOCKER_CONFIG=${registry.dockerConfig} muster image push oci:${image} --image out/muster.iso
+    muster rollout delegate --repository oci:${registryHost}/os
+    muster kubeconfig --wait
+    echo '${JSON.stringify(object)}' | kubectl apply -f -
+    kubectl wait osrollout/os --for=condition=Ready --timeout=40m`,
+  )
 }
 
 async function rollOut(version: string): Promise<void> {

@@ -2,11 +2,11 @@ import { saveApplied } from '../../client/folder/config.ts'
 import { configDigests, isConfigUnseen, noteApplied, noteSeen } from '../../client/folder/seen.ts'
 import { layout } from '../../client/folder/site-folder.ts'
 import { printable } from '../../client/review.ts'
+import { refuseOtherFile, saveRequest } from '../../client/rollout/request-file.ts'
 import type { SpecChange } from '../../client/spec-changes.ts'
 import type { ConfigPreview } from '../../client/types.ts'
 import type { SiteChange } from '../../config/index.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
-import { readIfPossible, writeDurably } from '../../system/files.ts'
 import { formatTable, type TableView } from '../../terminal/table.ts'
 import { clientOf } from '../agent-access.ts'
 import { usage } from '../arguments.ts'
@@ -29,13 +29,13 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
   if (path === undefined) throw usage('name the configuration file that all nodes share: --file FILE')
   const text = await checkedConfig(path, terminal)
   const exported = flags.text('export')
-  if (exported !== undefined) await refuseOtherFile(exported)
+  if (exported !== undefined && exported !== '-') refuseOtherFile(exported)
   const client = await clientOf(invocation)
   const send = async (): Promise<ExitCode> => {
     if (exported === undefined) return view.finish(client.applyConfig(text, options))
     const secret = await client.exportConfig(text, options)
     if (exported === '-') terminal.stdout.write(secret)
-    else await writeDurably(exported, secret, 0o644)
+    else await saveRequest(exported, secret)
     terminal.stderr.write(
       'Nothing has changed yet. Commit or apply the Secret before the next rollout, which makes it stale.\n',
     )
@@ -72,14 +72,6 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
   const preview = await client.previewConfig(text, options)
   await printResource(terminal, formatOf(invocation), preview, (table) => previewText(preview, table))
   return 0
-}
-
-/** `--export site.yaml` is an easy mistake, and would destroy the configuration. */
-async function refuseOtherFile(path: string): Promise<void> {
-  const { isConfigSecret } = await import('../../components/config-request.ts')
-  const text = path === '-' ? undefined : readIfPossible(path)
-  if (text && !isConfigSecret(text))
-    throw usage(`${path} holds more than an exported request: give --export a file of its own`)
 }
 
 type PreviewItem = ConfigPreview['items'][number]

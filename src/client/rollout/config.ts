@@ -1,4 +1,5 @@
 import { apiVersion, type RolloutResource } from '../../api/resources.ts'
+import { configSecretOf } from '../../components/config-request.ts'
 import { formatDiagnostic, withoutSecrets } from '../../config/index.ts'
 import { MusterError, usage } from '../../errors/index.ts'
 import { configRelease } from '../../os/site-config/config-release.ts'
@@ -40,7 +41,6 @@ export async function exportConfig(
   warnOfEffects(session, current, wanted, options)
   const key = await session.key()
   const { signed } = await rolloutRequest(key, current, changeFor(session, current, wanted))
-  const { configSecretOf } = await import('../../components/config-request.ts')
   return configSecretOf({ signed, text }, wanted.release.version, {
     servers: current.items.filter(({ role }) => role === 'control-plane').map(({ nodeId }) => nodeId),
     operator: (await key.open(current.operators)).publicKey,

@@ -4,7 +4,7 @@ import { orElse } from '../../core/model/or-else.ts'
 import { targetText } from '../../core/status/rollout-machine.ts'
 import { MusterError, usage } from '../../errors/index.ts'
 import { parseReference } from '../../os/registry/reference.ts'
-import { keyInHex } from '../../os/wiring/release-signature.ts'
+import { keyInHex } from '../../system/key-in-hex.ts'
 import type { Session } from '../session.ts'
 import type { DelegateOptions } from '../types.ts'
 import { awaitApplied } from './follow.ts'
@@ -37,7 +37,7 @@ export async function delegateRollout(
   if (current.state === 'halted')
     session.warn(
       'failed-release-dropped',
-      `the halted rollout of ${targetText(current)} ends, and is not tried again`,
+      `the halted rollout of ${targetText(current)} ends, and is not retried`,
     )
   if (current.channel !== undefined && current.channel.reference !== reference)
     session.warn('channel-ended', `the site will no longer follow ${current.channel.reference}`)

@@ -25,6 +25,8 @@ export type LabFault = keyof typeof labFaults
 /** What lies in the slot of a host. */
 export interface LabImage {
   readonly version: string
+  /** The k3s that it claims to contain. */
+  readonly k3sVersion?: string
   /**
    * What is wrong with it on the first host that starts it (1), on the second one (2), and so on; 0: on all others. Left out:
    * nothing.
@@ -62,6 +64,7 @@ export function writeLabImage(
 ): void {
   const { manifest, files } = smallImage({
     version: image.version,
+    k3sVersion: image.k3sVersion,
     epoch: 1,
     architecture: process.arch === 'arm64' ? 'aarch64' : 'x86_64',
     data: Buffer.from(`${JSON.stringify(image)}\n`),

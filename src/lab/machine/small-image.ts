@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { encodeRecipes, recipeOf, recipesSection } from '../../components/netboot.ts'
 import { levelMax } from '../../core/model/level.ts'
-import { kernelParameters, levelName, netbootFile } from '../../os/model/layout.ts'
+import { k3sVersionName, kernelParameters, levelName, netbootFile } from '../../os/model/layout.ts'
 import type { Architecture, ImageManifest } from '../../os/model/manifest.ts'
 import { xfsMark } from '../../os/model/xfs.ts'
 import { sha256 } from '../../system/sha256.ts'
@@ -33,6 +33,8 @@ export interface SmallImageParts {
   readonly loader: Uint8Array
   /** The protocol level that it claims to support; by default that of this muster, which lab hosts run. */
   readonly level?: number | undefined
+  /** The k3s that it claims to contain. */
+  readonly k3sVersion?: string | undefined
   /** Whether it claims to support XFS. */
   readonly hasXfs?: boolean | undefined
   /** Whether `installed.efi` says how to rebuild the other boot entries, which network boot needs. */
@@ -50,9 +52,10 @@ export function smallImage(parts: SmallImageParts): SmallImage {
   const tree = treeOf(padded, blocks, salt)
   const imageId = hashBlock(salt, tree).toString('hex')
   const root = Buffer.concat([padded, Buffer.alloc(blockBytes, 'verity superblock'), tree])
+  const k3s = parts.k3sVersion === undefined ? '' : `${k3sVersionName}=${parts.k3sVersion}\n`
   const entry = (mode: string, name: string, more: readonly Section[] = []): Buffer =>
     smallUki(
-      `ID=debian\nVERSION_ID="12"\nIMAGE_ID=${name}\nIMAGE_VERSION=${version}\n${levelName}=${parts.level ?? levelMax}\n${parts.hasXfs === true ? `${xfsMark}\n` : ''}`,
+      `ID=debian\nVERSION_ID="12"\nIMAGE_ID=${name}\nIMAGE_VERSION=${version}\n${levelName}=${parts.level ?? levelMax}\n${parts.hasXfs === true ? `${xfsMark}\n` : ''}${k3s}`,
       [
         `${kernelParameters.mode}=${mode}`,
         `${kernelParameters.root}=${imageId}`,

@@ -3,6 +3,7 @@ import { createPublicKey, sign, verify } from 'node:crypto'
 import { signedBytes } from '../../adapters/crypto.ts'
 import type { SignedRelease } from '../../core/model/channel.ts'
 import type { Release } from '../../core/model/rollout.ts'
+import { keyInHex } from '../../system/key-in-hex.ts'
 
 /** Signs a release with an image key, in the form that the core verifies. */
 export function signRelease(image: Release, key: KeyObject): SignedRelease {
@@ -14,9 +15,4 @@ export function signerOf({ image, signature }: SignedRelease, keys: readonly str
   const bytes = signedBytes('muster/release/1', image)
   const signer = keys.map((pem) => createPublicKey(pem)).find((key) => verify(null, bytes, key, signature))
   return signer && keyInHex(signer)
-}
-
-/** A public image key as plans name it. */
-export function keyInHex(key: KeyObject): string {
-  return Buffer.from(key.export({ format: 'jwk' }).x ?? '', 'base64url').toString('hex')
 }

@@ -99,6 +99,21 @@ describe('the poller', () => {
     })
   })
 
+  it("opens the digest to which the Rollout object's tag was resolved, and offers nothing while it is suspended", async () => {
+    const choice = { id: 'c', reference: channel.reference, digest: 'sha256:1', isSuspended: true }
+    const rig = Object.assign(new Rig(), { choice })
+    rig.rollout = { ...rig.rollout, channel: { ...channel, isDelegated: true } }
+    expect((await rig.start()).report).not.toHaveProperty('offer')
+    choice.isSuspended = false
+    rig.tagged = { image: imageOf('3') }
+    await rig.time.pass(600_000)
+    expect([rig.reference, rig.opened, rig.report.offer?.image.version]).toEqual([
+      `${channel.reference}@sha256:1`,
+      1,
+      '2',
+    ])
+  })
+
   it('reports a registry that it cannot reach, and recovers', async () => {
     const rig = new Rig()
     rig.tagged = new MusterError('ERR_REGISTRY_UNREACHABLE', { registry: 'a.example', detail: 'no route' })

@@ -169,6 +169,16 @@ describe('a restart', () => {
     await rig.runtime.stopped()
   })
 
+  it.each([0, 2_500])('gives way to a hold that comes %i ms into the lease', async (ms) => {
+    const rig = await ready()
+    rig.want({ turn: 7 })
+    await rig.time.pass(ms)
+    rig.hold = 'a note'
+    await rig.time.pass(600_000)
+    expect(rig.last).toMatchObject({ state: 'ready', detail: 'held by a note', turn: null })
+    expect([rig.restarts, rig.stays, rig.drained > 0]).toEqual([[], 1, ms > 0])
+  })
+
   it('does not wait for ever for a node that cannot be drained', async () => {
     const rig = await ready()
     rig.drainMs = Number.POSITIVE_INFINITY

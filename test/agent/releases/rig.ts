@@ -70,6 +70,9 @@ export class Rig implements Installations, ChunkExchange {
   isRolloutWaiting = false
   podFailure: string | undefined
   other: OperationItem | undefined
+  /** What Kubernetes says. The node learns it only by asking. */
+  hold: string | undefined
+  #knownHold: string | undefined
   drainMs = 3_000
   drained = 0
   stays = 0
@@ -93,6 +96,11 @@ export class Rig implements Installations, ChunkExchange {
       installations: this,
       chunks: this,
       backups: this,
+      holds: {
+        hold: () => this.#knownHold,
+        refresh: async () => void (this.#knownHold = this.hold),
+        onChange: quiet,
+      },
       board: boardOf(() => this.other),
       pods: { watch: () => () => this.podFailure },
       distribution: { handOver: async () => void this.handOvers.push(this.restarts.length) },

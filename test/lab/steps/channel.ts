@@ -1,14 +1,11 @@
 import type { KeyObject } from 'node:crypto'
-import { generateKeyPairSync, sign } from 'node:crypto'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { generateKeyPairSync } from 'node:crypto'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { address4Of, gateway } from '../../../src/lab/addresses.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
-import { labSigningKey } from '../../../src/lab/machine/lab-image.ts'
-import { run } from '../../../src/lab/run.ts'
-import { startRegistry } from '../../support/registry.ts'
+import { registryFor } from '../support/registry.ts'
 import { imageIn, rolloutUntil, startsOf, upgraded, versionOn } from '../support/rollout.ts'
 
 /**
@@ -17,30 +14,9 @@ import { imageIn, rolloutUntil, startsOf, upgraded, versionOn } from '../support
  */
 export async function checkChannel(lab: Lab, images: string): Promise<void> {
   const first = join(images, '1')
-  const { init, rootless, program } = lab.state
-  const enter = [
-    'nsenter',
-    `--target=${init.pid}`,
-    '--net',
-    ...(rootless ? ['--user', '--preserve-credentials'] : []),
-  ]
-  await using registry = await startRegistry({ address: gateway.address4, enter })
+  await using registry = await registryFor(lab)
   const channel = `oci:${registry.host}/site/os:stable`
-  for (const { root } of lab.hosts) {
-    mkdirSync(join(root, 'etc/rancher/k3s'), { recursive: true })
-    writeFileSync(join(root, 'etc/rancher/k3s/registries.yaml'), registry.registriesYaml('/etc/registry.crt'))
-    writeFileSync(join(root, 'etc/registry.crt'), registry.certificate)
-  }
-  const push = async (image: string, key: KeyObject = labSigningKey): Promise<void> => {
-    const keyFile = join(images, 'signing.key')
-    writeFileSync(keyFile, key.export({ type: 'pkcs8', format: 'pem' }))
-    writeFileSync(join(image, 'manifest.sig'), sign(null, readFileSync(join(image, 'manifest.json')), key))
-    const environment = { ...process.env, DOCKER_CONFIG: registry.dockerConfig }
-    const pushed = await run([...enter, ...program, 'image', 'push', channel, '--image', image], {
-      environment,
-    })
-    expect(pushed, pushed.stderr).toMatchObject({ code: 0 })
-  }
+  const push = (image: string, key?: KeyObject): Promise<void> => registry.push(image, channel, key)
   const names = lab.hosts.map(({ name }) => name)
   const requestsOfNodes = (): ReturnType<typeof registry.requests> =>
     registry.requests().filter(({ from }) => from !== gateway.address4)

@@ -1,0 +1,52 @@
+// Proves what `muster rollout delegate` and `restart` sign, and what they refuse first.
+import { generateKeyPairSync } from 'node:crypto'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import type { RolloutResource } from '../../src/api/resources.ts'
+import { FakeSite, machine, release } from './fake-site.ts'
+
+const newKey = (): string =>
+  String(generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'pem' }))
+const delegate = 'delegate --repository registry.example.com/os'
+const halted = { image: release, state: 'halted', items: [machine('h1', { progress: 'refused' })] } as const
+
+let site: FakeSite
+beforeEach(async () => {
+  site = new FakeSite()
+  await site.listen()
+  site.imageKeys = [newKey()]
+  site.change({ level: 5 })
+  site.onOrder = ({ serial, restart }) => ({ applied: serial, restart, state: 'going' })
+})
+afterEach(() => site.agent.close())
+
+const rollout = (line: string) => site.sign('rollout', ...line.split(' '))
+
+it.each<[string, Partial<RolloutResource>, string]>([
+  [`${delegate}:1.0`, {}, 'chooses the tag'],
+  [`${delegate} --verify-key package.json`, {}, 'not an image key'],
+  [delegate, { level: 4 }, 'ERR_ROLLOUT_LEVEL'],
+  ['restart', { level: 4 }, 'ERR_ROLLOUT_LEVEL'],
+  ['restart', halted, 'image 0.3.0 is halted'],
+  ['restart', { image: release, state: 'done', isPaused: true }, 'is paused'],
+  ['restart --only h9', {}, "no node 'h9'"],
+  ['restart --only h2', { without: [machine('h2').nodeId] }, 'no node to reboot'],
+  ['restart', { items: [machine('h1', { system: null })] }, 'no node to reboot'],
+])('refuses `%s` (case %#)', async (line, change, words) => {
+  site.change(change)
+  expect((await rollout(line)).stderr).toContain(words)
+  expect(site.orders).toEqual([])
+})
+
+it('does not give a failed image to the next node by a delegation', async () => {
+  site.change(halted)
+  expect(await rollout(delegate)).toMatchObject({ code: 0 })
+  expect(site.orders).toMatchObject([
+    { image: null, channel: { reference: 'oci:registry.example.com/os', after: '0.3.0', isDelegated: true } },
+  ])
+})
+
+it('restarts once when it is repeated, and excludes a node only from that restart', async () => {
+  for (const _ of [1, 2]) expect(await rollout('restart --without h5 --no-wait')).toMatchObject({ code: 0 })
+  const nodes = ['h1', 'h2', 'h3', 'h4'].map((name) => machine(name).nodeId)
+  expect(site.orders).toMatchObject([{ without: [], restart: { nodes } }])
+})
