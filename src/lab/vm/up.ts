@@ -235,6 +235,8 @@ function newConfig(
   accelerator: Accelerator,
 ): string {
   const isSlow = accelerator === 'tcg'
+  // An emulated machine may need minutes for its network card, and would bootstrap a second cluster meanwhile.
+  const listening = isSlow ? '' : shortListening(expect)
   const tokenName = `vm-${name}`.slice(0, 32).replace(/-+$/, '')
   const { token, operatorKey } = newNetwork({ name: tokenName })
   writeFileSync(join(directory, 'operator.key'), `${operatorKey.privateKeyText}\n`, { mode: 0o600 })
@@ -248,7 +250,7 @@ ${secureBoot === true ? '  encrypt: tpm\n' : ''}${install}muster:
   token: ${token}
   bootstrap:
     expect: ${expect}
-${shortListening(expect)}${k3s ? (isSlow ? etcdPatience : '') : noK3s}${isSlow ? patience : ''}${more}`
+${listening}${k3s ? (isSlow ? etcdPatience : '') : noK3s}${isSlow ? patience : ''}${more}`
 }
 
 const noK3s = `  k3s:
