@@ -1,6 +1,7 @@
 import { createPublicKey, type KeyObject, sign } from 'node:crypto'
 import { isSignedByOperator, signedBytes } from '../adapters/crypto.ts'
 import type { AppIndex, Verifier } from '../apps/release.ts'
+import { keyInHex } from '../system/key-in-hex.ts'
 
 // Composition root of the commands that build and sign applications.
 
@@ -10,7 +11,7 @@ export const verifier: Verifier = { verifyOperator: isSignedByOperator }
 
 /** The public half of an Ed25519 key, in hex. */
 export function signerOf(key: KeyObject | string): string {
-  return Buffer.from(createPublicKey(key).export({ format: 'jwk' }).x ?? '', 'base64url').toString('hex')
+  return keyInHex(createPublicKey(key))
 }
 
 /** The bytes whose hash is the release's id. */
