@@ -37,9 +37,19 @@ const noFlags = { hasWindow: false, isWorkerExcluded: false }
 
 /** Sequences that once went wrong, each named for its fault, and those of the manual. */
 export const cases: readonly Sequence[] = [
-  fixed('from-kubernetes', { nodes: 2 },
+  fixed(
+    'reverted-image-boots',
+    { nodes: 1 },
+    ...['to no image', 'during a power cut'].flatMap((revert): Step[] => [
+      { run: 'rollout resume', choices: { window: 'later' } },
+      { run: 'rollout delegate', choices: { isSuspended: false, revert } },
+    ]),
+  ),
+  fixed(
+    'from-kubernetes',
+    { nodes: 2 },
     { run: 'config apply, through Git', choices: { ...noFlags, hasWindow: true } },
-    { run: 'rollout delegate', choices: { isSuspended: true, isDeleted: true } },
+    { run: 'rollout delegate', choices: { isSuspended: true, revert: 'and deletion' } },
     { run: 'config apply, through Git', choices: noFlags },
     { run: 'config apply, through Git', choices: noFlags },
     { run: 'rollout restart', isRepeated: true, choices: { losesPower: true, isOverridden: true } },

@@ -422,7 +422,7 @@ export class MusterClient {
   }
 
   /** Lets the Rollout object in Kubernetes choose among the signed images of `oci:REGISTRY/REPOSITORY`. */
-  async delegateRollout(repository: string, options: DelegateOptions = {}): Promise<RolloutResource> {
+  async delegateRollout(repository?: string, options: DelegateOptions = {}): Promise<RolloutResource> {
     const { delegateRollout } = await import('./rollout/delegate.ts')
     return delegateRollout(this.#session(options), repository, options)
   }

@@ -38,8 +38,10 @@ it.each<[string, Partial<RolloutResource>, string]>([
 })
 
 it('does not give a failed image to the next node by a delegation', async () => {
-  site.change(halted)
+  // The image had replaced this restart.
+  site.change({ ...halted, restart: { at: 'noon', imageId: '', nodes: [] } })
   expect(await rollout(delegate)).toMatchObject({ code: 0 })
+  expect(site.orders[0]).not.toHaveProperty('restart')
   expect(site.orders).toMatchObject([
     { image: null, channel: { reference: 'oci:registry.example.com/os', after: '0.3.0', isDelegated: true } },
   ])
@@ -49,4 +51,16 @@ it('restarts once when it is repeated, and excludes a node only from that restar
   for (const _ of [1, 2]) expect(await rollout('restart --without h5 --no-wait')).toMatchObject({ code: 0 })
   const nodes = ['h1', 'h2', 'h3', 'h4'].map((name) => machine(name).nodeId)
   expect(site.orders).toMatchObject([{ without: [], restart: { nodes } }])
+})
+
+it('keeps the window of an image that an offline node lacks', async () => {
+  const pace = { ...site.rollout.pace, window: { from: 60, until: 120 } }
+  site.change({
+    image: release,
+    state: 'done',
+    pace,
+    items: [machine('h1'), machine('h4', { progress: 'off' })],
+  })
+  await rollout('restart --only h1 --no-wait')
+  expect(site.orders).toMatchObject([{ pace }])
 })

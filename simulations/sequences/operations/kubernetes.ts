@@ -98,12 +98,25 @@ export const fromKubernetes = {
     await untilShown(owner, owner.beliefs.hasWindow ? 'Window' : 'Succeeded')
     if (!owner.beliefs.hasWindow) return
     const before = rebootsOf(owner).join()
-    choose('1.0.0')
-    await untilShown(owner, 'ImageOlder')
-    if (owner.choose('isDeleted', [true, false])) api.object = null
+    const revert = owner.choose('revert', [
+      'to an older image',
+      'and deletion',
+      'to no image',
+      'during a power cut',
+    ])
+    if (revert === 'during a power cut') {
+      api.isDown = true
+      await site.cutPower()
+      await site.quietFor(10_000)
+    }
+    if (revert === 'to no image') api.apply({})
+    else choose('1.0.0')
+    if (!api.isDown) await untilShown(owner, revert === 'to no image' ? 'Window' : 'ImageOlder')
+    if (revert === 'and deletion') api.object = null
     await owner.must(`rollout resume --window always ${owner.signed}`, owner.pick(owner.nodes))
     await site.quietFor(20_000)
     demand(rebootsOf(owner).join() === before, 'held', 'a node has booted an image that Git has reverted')
+    api.isDown = false
     choose(image)
     await owner.expect([{ hasWindow: false }])
   },

@@ -14,7 +14,6 @@ export class RolloutApi implements Port {
   /** The YAML of the Secret; empty: there is none. */
   secret = ''
   isDown = false
-  writes = 0
 
   /** The reason of the condition Ready, once that is about the present spec. */
   get reason(): string | undefined {
@@ -45,7 +44,6 @@ export class RolloutApi implements Port {
     Buffer.from(this.secret.split('request.age: ')[1] ?? '', 'base64')
 
   async writeStatus(object: RolloutObject, status: RolloutStatus): Promise<void> {
-    this.writes += 1
     if (object === this.object) this.object = { ...object, status }
   }
 

@@ -53,6 +53,10 @@ const status = fields(
   'The current rollout, whether it came from the spec or from the command line.',
   {
     observedGeneration: integer('The generation that this status describes.'),
+    lastSpec: {
+      ...spec,
+      description: 'The spec of a deleted object. It applies until this one gets its own.',
+    },
     repository: text('The delegated repository. Without one, the spec has no effect.'),
     resolved: fields('What spec.image pointed to in the registry.', {
       image: text('The value of spec.image that was resolved.'),

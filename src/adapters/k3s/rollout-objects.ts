@@ -30,6 +30,7 @@ export interface ObjectCondition {
 
 export interface RolloutStatus {
   readonly observedGeneration: number
+  readonly lastSpec?: RolloutSpec
   readonly repository?: string
   readonly resolved?: { readonly image: string; readonly digest: string; readonly id: string }
   readonly version?: string

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import type { RolloutResource } from '../../api/resources.ts'
 import type { MusterClient } from '../../client/client.ts'
 import type { RolloutOptions } from '../../client/types.ts'
-import { type ExitCode, usage } from '../../errors/index.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import { clientOf, noQuorumText, statusOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
@@ -51,7 +51,11 @@ export const rolloutCommands: readonly Command[] = [
     description: `The object can choose a newer image of this repository that the image key has signed, and can suspend reboots. The
 strategy is yours. \`muster rollout abort\` and \`muster rollout start\` end the delegation. See docs/guides/gitops.md.`,
     flags: {
-      repository: { type: 'string', value: 'NAME', summary: '`oci:REGISTRY/REPOSITORY`, without a tag' },
+      repository: {
+        type: 'string',
+        value: 'NAME',
+        summary: '`oci:REGISTRY/REPOSITORY`, without a tag (default: the delegated one)',
+      },
       'verify-key': {
         type: 'string',
         value: 'FILE',
@@ -154,7 +158,6 @@ async function run(
 
 async function delegate(invocation: Invocation): Promise<ExitCode> {
   const [repository, path] = ['repository', 'verify-key'].map((name) => invocation.flags.text(name))
-  if (repository === undefined) throw usage('name the repository: --repository oci:REGISTRY/REPOSITORY')
   const imageKey = path && readFileSync(path, 'utf8')
   return run(invocation, (client, options) => client.delegateRollout(repository, { ...options, imageKey }))
 }

@@ -3,7 +3,7 @@ import type { RolloutResource } from '../../api/resources.ts'
 import { mayBeMixed } from '../../api/site-architectures.ts'
 import { decodeChunks, type PackContent } from '../../apps/pack.ts'
 import type { ReadChunk } from '../../apps/release.ts'
-import { type Release, rolloutSettingsOf } from '../../core/model/rollout.ts'
+import { type Release, withStickImage } from '../../core/model/rollout.ts'
 import type { Chunk } from '../../os/releases/chunk-list.ts'
 import { readIndex } from '../../os/releases/image-set.ts'
 import { architectureNamed } from '../../system/architectures.ts'
@@ -45,7 +45,7 @@ export async function packOfImage(
       clusterId,
       serial,
       generation,
-      ...rolloutSettingsOf({ ...rollout, image: release }),
+      ...withStickImage(rollout, release),
     } as const
     await key.review(request, { ...rollout, kind: 'rollout' }, (await key.open(operators)).publicKey)
     const { signed } = await signedRequest(key, { operatorKey: 'none', operators }, request)

@@ -12,6 +12,7 @@ import { referenceLengthMax } from './registry-image.ts'
 import {
   abortedRollout,
   excludedAfter,
+  faultOf,
   readClusterRollout,
   submitRollout,
   supportedStrategy,
@@ -23,30 +24,44 @@ const intervalSeconds = 30
 /** An unfinished rollout goes on, and settings that are not given keep their values. Throws ERR_USAGE, ERR_ROLLOUT_LEVEL. */
 export async function delegateRollout(
   session: Session,
-  repository: string,
+  repository: string | undefined,
   options: DelegateOptions,
 ): Promise<RolloutResource> {
-  const reference = repositoryOf(repository)
+  const named = repository === undefined ? undefined : repositoryOf(repository)
   const operatorKey = await session.key()
   const current = await readClusterRollout(session)
+  const reference = named ?? (current.channel?.isDelegated ? current.channel.reference : undefined)
+  if (reference === undefined) throw usage('name the repository: --repository oci:REGISTRY/REPOSITORY')
   const pace = { ...current.pace, ...supportedStrategy(current, options) }
   const without = excludedAfter(current, current.without, options)
   const key = await imageKeyOf(session, options)
-  // Any request clears the failures, and the next node would try what has failed.
-  const { image, config } = current.state === 'halted' ? abortedRollout(current) : current
-  if (current.state === 'halted')
-    session.warn(
-      'failed-release-dropped',
-      `the halted rollout of ${targetText(current)} ends, and is not retried`,
-    )
+  const { image, config } = withoutFailed(session, current)
   if (current.channel !== undefined && current.channel.reference !== reference)
     session.warn('channel-ended', `the site will no longer follow ${current.channel.reference}`)
-  const after = (image === null ? current.image?.version : undefined) ?? current.channel?.after ?? ''
+  const after =
+    (image !== null && current.channel ? undefined : current.image?.version) ?? current.channel?.after ?? ''
   const channel = { reference, key, intervalSeconds, after, isDelegated: true }
   return awaitApplied(
     session,
     await submitRollout(session, operatorKey, current, { image, config, pace, without, channel }),
   )
+}
+
+/** Any request clears the failures, and the next node would try what has failed. */
+function withoutFailed(
+  session: Session,
+  current: RolloutResource,
+): Pick<RolloutResource, 'image' | 'config'> {
+  if (current.state !== 'halted') return current
+  const failed = (['image', 'config'] as const).filter((kind) => faultOf(kind, current, current) === 'failed')
+  session.warn(
+    'failed-release-dropped',
+    `what has failed is dropped from the rollout of ${targetText(current)}, and is not retried`,
+  )
+  // The node on which it failed may have been removed.
+  return failed.length === 0
+    ? abortedRollout(current)
+    : { ...current, ...Object.fromEntries(failed.map((kind) => [kind, null])) }
 }
 
 function repositoryOf(text: string): string {

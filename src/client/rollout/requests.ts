@@ -44,7 +44,14 @@ export function resumeRollout(session: Session, options: ResumeOptions): Promise
 }
 
 export function abortRollout(session: Session): Promise<RolloutResource> {
-  return changeRollout(session, abortedRollout)
+  return changeRollout(session, (current) => {
+    if (current.channel?.isDelegated)
+      session.warn(
+        'channel-ended',
+        'this ends the delegation. A new one rolls out whatever the Rollout object names, even an image that has failed',
+      )
+    return abortedRollout(current)
+  })
 }
 
 async function changeRollout(
@@ -168,7 +175,7 @@ export async function submitRollout(
   current: RolloutResource,
   change: Partial<RolloutSettings>,
 ): Promise<SubmittedRollout> {
-  const { image, config, restart } = { ...current, ...change }
+  const { image, config, restart } = { ...current, restart: restartOf(current), ...change }
   const submitted: SubmittedRollout = { serial: current.serial + 1, image, config, restart }
   const body = await rolloutRequest(key, current, change)
   session.signal.throwIfAborted()
@@ -190,7 +197,7 @@ export function rolloutRequest(
   change: Partial<RolloutSettings>,
 ): Promise<SignedRequestBody> {
   const { networkId, epoch, clusterId, generation, serial, operators } = current
-  const wanted = { ...current, ignoresHoldsIn: undefined, ...change }
+  const wanted = { ...current, restart: restartOf(current), ignoresHoldsIn: undefined, ...change }
   const settings = rolloutSettingsOf({ ...wanted, restart: restartOf(wanted) })
   if (levelOfRollout(settings) > Math.max(current.level, 4)) throw new MusterError('ERR_ROLLOUT_LEVEL')
   return signedSettings(

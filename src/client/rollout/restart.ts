@@ -35,12 +35,13 @@ export async function restartNodes(session: Session, options: RestartOptions): P
     })
   }
   const restart = { at: new Date().toISOString(), imageId: image?.id ?? '', nodes }
-  const pace = { ...(channel ? current : rolloutOf({})).pace, ...strategy }
-  if (channel !== undefined && !sameData(pace, current.pace))
-    session.warn(
-      'rollout-joined',
-      'later images use this strategy too, until `muster rollout resume` changes it',
-    )
+  // The strategy also protects an offline node that has yet to get the last release.
+  const isShared =
+    channel !== undefined ||
+    ((image ?? current.config) !== null && current.items.some(({ progress }) => progress === 'off'))
+  const pace = { ...(isShared ? current : rolloutOf({})).pace, ...strategy }
+  if (isShared && !sameData(pace, current.pace))
+    session.warn('rollout-joined', 'upgrades use this strategy too, until `muster rollout resume` changes it')
   return outcomeOf(session, await submitRollout(session, key, current, { restart, pace }), options)
 }
 

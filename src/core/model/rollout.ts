@@ -36,7 +36,7 @@ export interface Channel {
   /** The public image key that must have signed them, in hexadecimal. */
   readonly key: string
   readonly intervalSeconds: number
-  /** Version of an image that failed and was dropped from the rollout: only newer ones count. Empty: none. */
+  /** Only newer versions count. It is that of an image that failed, or of the operator's own before a delegation; or empty. */
   readonly after: string
   /** The Rollout object in Kubernetes chooses among the repository's images. From level 5 on. */
   readonly isDelegated?: boolean
@@ -127,6 +127,12 @@ export function rolloutSettingsOf(settings: RolloutSettings): RolloutSettings {
     ...(restart && { restart }),
     ...(ignoresHoldsIn !== undefined && { ignoresHoldsIn }),
   }
+}
+
+/** The settings of a stick's request. Its image replaces a restart and a delegation, which would hold that image. */
+export function withStickImage(settings: RolloutSettings, image: Release): RolloutSettings {
+  const channel = settings.channel?.isDelegated === true ? undefined : settings.channel
+  return rolloutSettingsOf({ ...settings, image, channel, restart: undefined, ignoresHoldsIn: undefined })
 }
 
 /** The lowest level at which nodes can read these settings. */

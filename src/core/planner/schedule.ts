@@ -2,7 +2,7 @@ import type { Instant, NodeId } from '../model/ids.ts'
 import { isWitness, membersById } from '../model/member.ts'
 import type { NodeAssignment, PlanHeader } from '../model/plan.ts'
 import type { RolloutStrategy, Rollout, ShownCheck, ShownRelease } from '../model/rollout.ts'
-import { hasTarget, shownCheck, shownRelease } from '../model/rollout.ts'
+import { hasTarget, restartOf, shownCheck, shownRelease, shownSystem } from '../model/rollout.ts'
 import { isOpen, nextOpeningText } from '../model/window.ts'
 import { type ChannelWait, channelWait } from './channel.ts'
 import type { PlannedMember, PlannedView } from './context.ts'
@@ -119,10 +119,18 @@ function inOrder({ assignments, rollout, view }: ScheduleInput): readonly NodeId
   return assignments
     .filter(({ nodeId }) => {
       const state = stateOf(members.get(nodeId), serial)?.state
+      if (state === undefined && isBystander(nodeId, members.get(nodeId), rollout)) return false
       return !without.includes(nodeId) && state !== 'done' && state !== 'foreign'
     })
     .toSorted((a, b) => rank(a) - rank(b))
     .map(({ nodeId }) => nodeId)
+}
+
+/** A restart does not wait for an offline node that it does not name, unless that may still need the image before the workers. */
+function isBystander(id: NodeId, member: PlannedMember | undefined, rollout: Rollout): boolean {
+  const system = member && shownSystem(member.record)
+  if (isPresent(member) || restartOf(rollout)?.nodes.includes(id) !== false) return false
+  return rollout.image === null || system?.version === rollout.image.version
 }
 
 function stateOf(member: PlannedMember | undefined, serial: number): ShownRelease | undefined {

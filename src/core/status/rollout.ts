@@ -97,14 +97,17 @@ function ended(context: RolloutContext): Summary | undefined {
       state: 'halted',
       reason: 'Halted',
       message: `The rollout of ${what} is halted. It failed on ${listed(faults, 3)}.`,
-      hint: `Roll out a fixed version, continue on the other nodes with ${resumeCommand(failures.map(({ nodeId }) => name(nodeId)))}, or cancel with \`muster rollout abort --key FILE\`.`,
+      hint: `Roll out a fixed version, continue on the other nodes with ${resumeCommand(failures.map(({ nodeId }) => name(nodeId)))}, or cancel with \`muster rollout ${rollout.channel?.isDelegated ? 'delegate' : 'abort'} --key FILE\`.`,
     }
   }
   const isStuck = ({ nodeId, progress }: RolloutMachine): boolean =>
     !lacking.includes(nodeId) || ['off', 'unable', 'refused'].includes(progress)
   if (leases.length > 0 || !machines.every(isStuck)) return undefined
   const unable = machines.filter(({ progress }) => progress === 'unable' || progress === 'refused')
-  const off = namesWith(context, 'off')
+  const off = namesWith(
+    { ...context, machines: machines.filter(({ nodeId }) => lacking.includes(nodeId)) },
+    'off',
+  )
   const leftOut = namesWith(context, 'left-out')
   const foreign = namesWith(context, 'foreign')
   return {

@@ -100,7 +100,12 @@ describe('the poller', () => {
   })
 
   it("opens the digest to which the Rollout object's tag was resolved, and offers nothing while it is suspended", async () => {
-    const choice = { id: 'c', reference: channel.reference, digest: 'sha256:1', isSuspended: true }
+    const choice = {
+      id: 'c',
+      reference: channel.reference,
+      resolved: { image: '', digest: 'sha256:1', id: '2' },
+      isSuspended: true,
+    }
     const rig = Object.assign(new Rig(), { choice })
     rig.rollout = { ...rig.rollout, channel: { ...channel, isDelegated: true } }
     expect((await rig.start()).report).not.toHaveProperty('offer')
@@ -112,6 +117,16 @@ describe('the poller', () => {
       1,
       '2',
     ])
+  })
+
+  it("keeps the Rollout object's image a set when only one architecture is left", async () => {
+    const resolved = {
+      image: '',
+      digest: '',
+      id: imageSetId(() => 'a'.repeat(64)),
+    }
+    const rig = await Object.assign(new Rig(), { choice: { id: 'c', resolved } }).start()
+    expect(rig.reference).toBe(channel.reference + imageSetSuffix)
   })
 
   it('reports a registry that it cannot reach, and recovers', async () => {

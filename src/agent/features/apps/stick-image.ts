@@ -2,7 +2,7 @@ import { isOperatorRequest } from '../../../core/model/crypto.ts'
 import { checkImage } from '../../../api/check-image.ts'
 import type { Pack } from '../../../apps/pack.ts'
 import { refused } from '../../../apps/release.ts'
-import { rolloutSettingsOf } from '../../../core/model/rollout.ts'
+import { rolloutSettingsOf, withStickImage } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import type { PrepareWork, Releases } from '../../../core/ports.ts'
 import { presentRollout } from '../../api/present-rollout.ts'
@@ -43,7 +43,7 @@ export async function upgradeFromStick(
     const isSame =
       request.clusterId === current.clusterId &&
       request.epoch === current.epoch &&
-      sameData(rolloutSettingsOf({ ...current, image }), rolloutSettingsOf(request))
+      sameData(withStickImage(current, image), rolloutSettingsOf(request))
     if (!isSame) throw refused(`the site's rollout settings changed after they were read for ${title}`)
     if (init.installations === undefined) throw refused('this node does not run the muster OS')
     checkImage({ ...head.image!, release: image }, current, request.without)

@@ -15,7 +15,7 @@ import type { Choice } from '../rollout-object/choice.ts'
 import { blockerOf, refusalOf, shownFailure } from './channel-refusals.ts'
 import { retries } from './failures.ts'
 import type { Time } from '../../../system/time.ts'
-import { isMixed } from '../../../api/site-architectures.ts'
+import { isMixed, mayBeMixed } from '../../../api/site-architectures.ts'
 import { type Architecture, architectureNamed } from '../../../system/architectures.ts'
 import { imageSetSuffix, isImageSet } from '../../../system/image-set-id.ts'
 
@@ -38,6 +38,8 @@ export interface ChannelSituation {
 export interface ChannelPollerInit {
   /** Undefined if the site follows no channel. */
   readonly situation: () => ChannelSituation | undefined
+  /** Whether this node should poll for the Rollout object, and cannot read it. */
+  readonly isCutOff?: () => boolean
   readonly progress: () => RolloutResource
   readonly open: OpenPublished
   readonly report: (report: ChannelReport) => void
@@ -115,6 +117,10 @@ export class ChannelPoller implements Controller {
       this.#pollAt = time.now() + settleMs
       this.#recheckAt = time.now() + recheckMs
     }
+    if (this.#init.isCutOff?.())
+      return this.#report({
+        shown: { isReached: false, message: 'The polling node cannot read the Rollout object.' },
+      })
     if (channel === undefined || rollout === undefined) return this.#report({})
     // While the poller reboots, the next node would take over only to find the same image.
     if (rollout.turns.length > 0 && this.#found === undefined) return
@@ -138,7 +144,9 @@ export class ChannelPoller implements Controller {
     this.#recheckAt = now + recheckMs
     // The object's tag is resolved once.
     const isPinned =
-      this.#channel?.isDelegated === true && this.#found !== undefined && 'image' in this.#found
+      this.#init.situation()?.choice?.resolved !== undefined &&
+      this.#found !== undefined &&
+      'image' in this.#found
     if (isPinned) this.#pollAt = this.#recheckAt
     return (
       now >= this.#pollAt || progress().items.some((item) => ['getting', 'ready'].includes(item.progress))
@@ -158,19 +166,24 @@ export class ChannelPoller implements Controller {
     return Number.POSITIVE_INFINITY
   }
 
-  #poll({ reference }: Channel, { without }: Rollout): Promise<void> {
+  #poll({ reference }: Channel, rollout: Rollout): Promise<void> {
     const { situation } = this.#init
-    const digest = situation()?.choice?.digest
+    const digest = situation()?.choice?.resolved?.digest
     const pin = digest && !reference.includes('@') ? `@${digest}` : ''
     // The object may name another image by the time that the registry answers.
     const isWanted = (): boolean => situation()?.rollout.channel?.reference === reference
     const poll = async (): Promise<void> => {
       this.#asked = reference
       const before = this.#found
-      const needsSet = isMixed(this.#init.progress().items, without)
+      const [needsSet, ...otherwise] = this.#formsOf(rollout)
       const isOpen = before !== undefined && 'image' in before && isImageSet(before.image.id) === needsSet
       if (isOpen && (await before.isCurrent())) return
-      const found = await this.#init.open(`${reference}${pin}${needsSet ? imageSetSuffix : ''}`)
+      const found = await this.#init
+        .open(`${reference}${pin}${needsSet ? imageSetSuffix : ''}`)
+        .catch((error: unknown) => {
+          if (otherwise.length === 0 || refusalOf(error).reason === 'RegistryFailed') throw error
+          return this.#init.open(`${reference}${pin}`)
+        })
       if (isWanted()) this.#keep(found, this.#target)
       else await found.close()
     }
@@ -178,6 +191,15 @@ export class ChannelPoller implements Controller {
       .catch((error: unknown) => (isWanted() ? this.#keep({ error }, this.#target) : undefined))
       .finally(() => (this.#polling = undefined))
     return this.#polling
+  }
+
+  /** Whether to open the images of all architectures as one. A second entry allows a single image if there is no such set. */
+  #formsOf({ without, image }: Rollout): readonly boolean[] {
+    const [choice, progress] = [this.#init.situation()?.choice, this.#init.progress()]
+    // The object's image keeps its id, whichever nodes are offline or excluded later.
+    if (choice?.resolved) return [isImageSet(choice.resolved.id)]
+    if (isMixed(progress.items, without)) return [true]
+    return choice && (mayBeMixed(progress, without) || isImageSet(image?.id)) ? [true, false] : [false]
   }
 
   #judge(rollout: Rollout): ChannelReport {

@@ -40,6 +40,7 @@ export async function releasesFeature(
     new (await import('./channel-poller.ts')).ChannelPoller({
       ...context,
       situation: () => channelSituation(context.glance(), others.holds),
+      isCutOff: () => others.holds.isCutOff,
       report: (report) => agent.push({ kind: 'channel', report }),
       progress,
       open,

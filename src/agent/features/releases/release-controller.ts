@@ -117,8 +117,9 @@ export class ReleaseController implements MachineSystem, Controller {
     this.check = new OperatorCheck({ ...init, onResult: () => this.#sendReport() })
     signal.addEventListener('abort', () => this.#preparing.abort())
     init.holds?.onChange(() => {
+      const before = this.#report
       this.#sendReport()
-      if (this.#status?.state === 'ready') this.wakeup.wake()
+      if (this.#report !== before) this.wakeup.wake()
     })
   }
 

@@ -1,4 +1,4 @@
-import type { RolloutSpec, RolloutStatus } from '../../../components/kubernetes.ts'
+import type { RolloutObject, RolloutSpec, RolloutStatus } from '../../../components/kubernetes.ts'
 import { parseReference, referenceText } from '../../../components/registry.ts'
 import type { Channel } from '../../../core/model/rollout.ts'
 import { messageOf } from '../../../errors/index.ts'
@@ -17,7 +17,7 @@ export interface Choice {
   readonly id: string
   readonly reference: string
   /** What the tag was resolved to, so that another poller opens the same image. */
-  readonly digest: string | undefined
+  readonly resolved: Asked['resolved']
   readonly isSuspended: boolean
 }
 
@@ -40,7 +40,7 @@ export function choiceOf({ spec, resolved }: Asked, channel: Channel): Choice | 
     return {
       id: sha256(image).slice(0, 16),
       reference: referenceText(parsed),
-      digest: resolved?.digest,
+      resolved,
       isSuspended: suspend,
     }
   } catch (error) {
@@ -50,4 +50,9 @@ export function choiceOf({ spec, resolved }: Asked, channel: Channel): Choice | 
 
 export function repositoryOf({ reference }: Channel): string {
   return reference.slice('oci:'.length)
+}
+
+/** Whether the object is still as muster has created it. */
+export function isRecreated({ metadata, spec }: RolloutObject): boolean {
+  return metadata.generation === 1 && spec === undefined
 }

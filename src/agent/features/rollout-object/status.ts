@@ -3,7 +3,7 @@ import type { ObjectCondition, RolloutObject, RolloutStatus } from '../../../com
 import { rolloutStatusText } from '../../../core/status/rollout-machine.ts'
 import { architectureNamed } from '../../../system/architectures.ts'
 import { imageIdPrefix } from '../../../system/image-set-id.ts'
-import { type Asked, choiceOf, type Finding, repositoryOf } from './choice.ts'
+import { type Asked, choiceOf, type Finding, isRecreated, repositoryOf } from './choice.ts'
 
 export interface StatusInput {
   readonly object: RolloutObject
@@ -24,7 +24,7 @@ const stalls: Readonly<Record<string, string>> = {
   ImageNotFound: 'Correct spec.image, or push the image.',
   ImageUnsigned: "Build and push it with the site's image key.",
   ImageOlder:
-    'No node is downgraded, and an unfinished rollout stops. Build that state again with a higher version, or run `muster rollout abort` and delegate again.',
+    'No node is downgraded, and an unfinished rollout stops. Build that state again with a higher version. If the newer image has halted, `muster rollout delegate` drops it.',
   ImageRefused: 'Name another image.',
   VersionSkew: '',
   RequestStale: 'It does nothing. Run `muster config apply --export` again, or delete the Secret.',
@@ -41,7 +41,7 @@ const pendingNodesMax = 20
 export function statusOf(input: StatusInput): RolloutStatus {
   const { object, rollout, config, scrub } = input
   const { resolved, finding } = judgeSpec(input)
-  const findings = [finding, config, progressOf(input)].filter((one) => one !== undefined && one !== null)
+  const lastSpec = lastSpecOf(input)
   const nodes = rollout.items.filter(takesPart)
   const pending = rollout.state === 'none' ? [] : nodes.filter(({ progress }) => progress !== 'done')
   const running = [...new Set(nodes.flatMap(({ system }) => system?.version ?? []))]
@@ -50,19 +50,25 @@ export function statusOf(input: StatusInput): RolloutStatus {
     .map((node) => ({ name: node.name, status: scrub(rolloutStatusText(node)) }))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
     .slice(0, pendingNodesMax)
-  // A new image is the remedy for the rollout before it, whose halt must not fail the new generation.
-  const stalled = [finding, config].find((one) => one && Object.hasOwn(stalls, one.reason))
+  // A new image or configuration is the remedy for the rollout before it, whose halt must not fail the new generation.
+  const main = finding ?? (config?.reason === 'Pending' ? config : progressOf(input))
+  const stalled = [main, config].find((one) => one && Object.hasOwn(stalls, one.reason))
   return {
     observedGeneration: object.metadata.generation,
     ...(rollout.channel?.isDelegated && { repository: repositoryOf(rollout.channel) }),
+    ...(lastSpec && { lastSpec }),
     ...(resolved && { resolved }),
     ...(version !== undefined && { version }),
     ...(rollout.config && { configuration: rollout.config.version }),
     nodes: nodes.length,
     updatedNodes: nodes.length - pending.length,
     ...(pendingNodes.length > 0 && { pendingNodes }),
-    conditions: conditionsOf(stalled ?? findings[0]!, input),
+    conditions: conditionsOf(stalled ?? main, input),
   }
+}
+
+function lastSpecOf({ object, asked }: Pick<StatusInput, 'object' | 'asked'>): RolloutStatus['lastSpec'] {
+  return isRecreated(object) && Object.keys(asked?.spec ?? {}).length > 0 ? asked?.spec : undefined
 }
 
 function takesPart({ progress }: RolloutItem): boolean {
@@ -85,12 +91,16 @@ function judgeSpec({
   if ('reason' in choice) return { finding: choice }
   const image = asked.spec.image!
   const found = poller?.choice?.of === choice.id ? { ...poller.choice, message: poller.message } : undefined
-  const resolved = found?.imageId ? { image, digest: found.digest, id: found.imageId } : asked.resolved
+  // A refused image is not pinned, so that pushing it again can help.
+  const isTaken = found?.imageId && (found.reason === 'Accepted' || isTarget(found.imageId, rollout))
+  const resolved = isTaken ? { image, digest: found.digest, id: found.imageId } : asked.resolved
   if (resolved && isTarget(resolved.id, rollout)) return { resolved }
   // No image is taken while a node reboots, so one that does not come back is what stands in the way.
   if (rollout.reason === 'NotBack') return { resolved }
   if (found === undefined) {
-    const message = `Waiting until ${poller?.name ?? 'a node with a muster image'} has looked up ${image}.`
+    const obstacle = poller?.choice ? '' : (poller?.message ?? '')
+    const message =
+      `Waiting until ${poller?.name ?? 'a node with a muster image'} has looked up ${image}. ${obstacle}`.trim()
     return { resolved, finding: { reason: 'Resolving', message } }
   }
   const suspended = {
@@ -111,6 +121,9 @@ function progressOf({ rollout, asked }: StatusInput): Finding {
   const { serial, applied, reason, message, hint } = rollout
   if (serial > applied)
     return { reason: 'Pending', message: "Waiting for the voters to apply the operator's request." }
+  // The check's output may differ at every attempt.
+  if (reason === 'CheckFails')
+    return { reason, message: 'The pre-reboot check fails. `muster rollout status` shows its output.' }
   if (reason === 'Done' || reason === 'NothingOrdered') return { reason: 'Succeeded', message }
   return {
     reason: reason === 'Held' && asked?.spec.suspend ? 'Suspended' : reason,
@@ -123,8 +136,9 @@ function conditionsOf(
   { object, asked, now, scrub }: StatusInput,
 ): readonly ObjectCondition[] {
   const remedy = Object.hasOwn(stalls, reason) ? stalls[reason] : undefined
-  const isRemembered = object.spec === undefined && Object.keys(asked?.spec ?? {}).length > 0
-  const note = isRemembered && 'The object was deleted, and its last spec applies until it gets another.'
+  const note =
+    lastSpecOf({ object, asked }) &&
+    'The object was deleted, and its last spec applies until it gets another.'
   const condition = (type: ObjectCondition['type'], status: ObjectCondition['status']): ObjectCondition => ({
     type,
     status,

@@ -8,12 +8,16 @@ import { pollersOf } from '../../../core/planner/channel.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
 import type { Controller } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
-import { type Asked, type Choice, choiceOf, type Finding } from './choice.ts'
+import { type Asked, type Choice, choiceOf, type Finding, isRecreated } from './choice.ts'
 
 /** Even without a rollout: a hold must be known before the API goes down. */
 const idleMs = 60_000
 /** The nodes that wait for their reboot together ask about twice a second. */
 const perNodeMs = 500
+/** What a node knew before it was off may be outdated, so it gives its k3s this long to start. */
+const startMs = 300_000
+/** After so long without an answer, another node polls. */
+const unreadMs = 30_000
 const noteLengthMax = 120
 
 type RolloutWatchInit = Uses<'kubernetes' | 'glance' | 'time' | 'root' | 'config'>
@@ -21,8 +25,7 @@ type RolloutWatchInit = Uses<'kubernetes' | 'glance' | 'time' | 'root' | 'config
 interface Remembered {
   /** The annotation of this node. */
   readonly hold?: string | undefined
-  /** `imageId` is that of the plan's image when the object was read. */
-  readonly asked?: (Asked & { readonly imageId: string }) | undefined
+  readonly asked?: Asked | undefined
 }
 
 /** What Kubernetes asks of this node. The last answer stays in force while the API is unreachable, also after a reboot. */
@@ -34,11 +37,15 @@ export class RolloutWatch implements Controller {
   readonly #cache: JsonCache<Remembered>
   #known: Remembered = {}
   #readAt = Number.NEGATIVE_INFINITY
+  readonly #startedAt: number
+  #hasAnswer = false
+  #failsSince: number | undefined
   #reading: Promise<unknown> = Promise.resolve()
   #onChange = (): void => undefined
 
   private constructor(init: RolloutWatchInit) {
     this.#init = init
+    this.#startedAt = init.time.now()
     this.#cache = new JsonCache(join(init.root, init.config.stateDirectory, 'holds.json'))
   }
 
@@ -49,10 +56,18 @@ export class RolloutWatch implements Controller {
   }
 
   /** Undefined unless the rollout is delegated. */
-  get asked(): Remembered['asked'] {
+  get asked(): Asked | undefined {
     return this.#rollout.channel?.isDelegated ? this.#known.asked : undefined
   }
 
+  /** Whether this node is to poll the registry for the object, and keeps failing to read that. */
+  get isCutOff(): boolean {
+    const { config, time } = this.#init
+    const isFailing = time.now() - (this.#failsSince ?? Number.POSITIVE_INFINITY) >= unreadMs
+    return (isFailing || !config.k3s.enabled) && this.#isPoller
+  }
+
+  /** The listener is called whenever `hold` may have changed. */
   onChange(listener: () => void): void {
     this.#onChange = listener
   }
@@ -63,13 +78,18 @@ export class RolloutWatch implements Controller {
 
   /** What keeps this node from rebooting, in the words that follow "held by". */
   hold(): string | undefined {
-    const { serial, ignoresHoldsIn } = this.#rollout
+    const { serial, ignoresHoldsIn, channel } = this.#rollout
     const { hold } = this.#known
-    if (ignoresHoldsIn === serial) return undefined
+    const { config, time } = this.#init
+    if (ignoresHoldsIn === serial || !config.k3s.enabled) return undefined
     if (hold !== undefined)
       return `the annotation ${holdAnnotation}${['', 'true'].includes(hold) ? '' : ` (${hold})`}`
     if (this.asked?.spec.suspend === true) return 'spec.suspend of the Rollout object'
-    return this.#isWithdrawn() ? 'the Rollout object, which does not name this image' : undefined
+    if (!channel?.isDelegated) return undefined
+    const isStarting = !this.#hasAnswer && time.now() - this.#startedAt < startMs
+    if (!isStarting && !this.#isWithdrawn()) return undefined
+    const isUnread = !this.#hasAnswer || this.#failsSince !== undefined
+    return `the Rollout object, which ${isUnread ? 'this node has yet to read' : 'does not name this image'}`
   }
 
   async reconcile(): Promise<void> {
@@ -77,21 +97,15 @@ export class RolloutWatch implements Controller {
     const { chain, membership } = glance()
     const body = chain.newest?.plan.body
     if (body === undefined) return
-    const { serial, channel } = rolloutOf(body)
+    const { serial } = rolloutOf(body)
     const own = membersById(membership).get(membership.self)?.record
     const isWaiting = ['getting', 'ready', 'resting'].includes(
       (own && shownRelease(own, serial)?.state) ?? '',
     )
-    if (
-      time.now() - this.#readAt >=
-      Math.min(idleMs, isWaiting ? perNodeMs * body.assignments.length : idleMs)
-    )
-      await this.refresh()
-    else if (
-      channel?.isDelegated &&
-      pollersOf(body, membership).some(({ nodeId }) => nodeId === membership.self)
-    )
-      await this.readObject()
+    const intervalMs = isWaiting ? Math.min(idleMs, perNodeMs * body.assignments.length) : idleMs
+    if (time.now() - this.#readAt >= intervalMs) await this.refresh()
+    else if (this.#isPoller) await this.readObject()
+    this.#onChange()
   }
 
   async refresh(): Promise<void> {
@@ -111,31 +125,36 @@ export class RolloutWatch implements Controller {
   /** Deleting the object must not start what its spec has stopped, so an object without a spec leaves the last one in force. */
   readObject(): Promise<RolloutObject | null | undefined> {
     return this.#inTurn(async () => {
-      const imageId = this.#rollout.image?.id ?? ''
       const object = await this.#init.kubernetes.rollouts.read()
+      this.#failsSince = object === undefined ? (this.#failsSince ?? this.#init.time.now()) : undefined
       if (!object || !this.#rollout.channel?.isDelegated) return object
+      this.#hasAnswer = true
       const before = this.#known.asked
-      const isRecreated = object.metadata.generation === 1 && object.spec === undefined
-      const spec = isRecreated ? before?.spec : (object.spec ?? {})
+      const spec = isRecreated(object) ? (object.status?.lastSpec ?? before?.spec) : (object.spec ?? {})
       if (spec === undefined) return object
       const resolved = [object.status?.resolved, before?.resolved].find(
         (one) => one && one.image === spec.image,
       )
-      // This node may have missed the spec that brought the plan's image.
-      await this.#remember({ asked: { spec, resolved, imageId: isRecreated ? before!.imageId : imageId } })
+      await this.#remember({ asked: { spec, resolved } })
       return object
     })
+  }
+
+  get #isPoller(): boolean {
+    if (!this.#rollout.channel?.isDelegated) return false
+    const { chain, membership } = this.#init.glance()
+    return pollersOf(chain.newest!.plan.body, membership).some(({ nodeId }) => nodeId === membership.self)
   }
 
   get #rollout(): Rollout {
     return rolloutOf(this.#init.glance().chain.newest?.plan.body ?? {})
   }
 
-  /** Whether this node would boot an image from which the spec has moved away, as after a `git revert`. */
+  /** An image that the object has brought boots only while the object names it, so a `git revert` stops it. */
   #isWithdrawn(): boolean {
-    const [{ asked }, { image, followed }] = [this, this.#rollout]
-    if (image === null || asked?.imageId !== image.id || asked.resolved?.id === image.id) return false
-    if (asked.spec.image === undefined && followed === undefined) return false
+    const { image, channel } = this.#rollout
+    if (image === null || image.version === channel?.after || this.asked?.resolved?.id === image.id)
+      return false
     const { membership } = this.#init.glance()
     const own = membersById(membership).get(membership.self)
     const system = own && shownSystem(own.record)
