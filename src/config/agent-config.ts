@@ -117,6 +117,8 @@ export interface K3sConfig {
 
 /** Keys for the machine itself: checked here, and applied by `muster machine apply` and the installer. */
 export interface MachineConfig {
+  /** `upgrade.allow-insecure-registries`. */
+  readonly allowsInsecureUpgrades?: true
   readonly users: readonly User[]
   readonly sshAuthorizedKeys: readonly string[]
   /** Whether SSH accepts passwords. Undefined: the image's default. */

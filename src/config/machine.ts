@@ -11,6 +11,7 @@ import { notYet } from './statements.ts'
 import { closest } from './suggest.ts'
 import { faultOfHostname } from './template.ts'
 import { warnOfUnread } from './unread-files.ts'
+import { bundleWarning } from './bundles.ts'
 
 /**
  * What applies a configuration. A machine with muster's image also applies the keys for the machine itself; an agent on
@@ -31,7 +32,11 @@ export function readMachine(root: RootBlock, statements: Statements, reader: Rea
       )
       continue
     }
-    if (!onMachines.has(key)) notYet(statements, key, instead[key])
+    if (key === 'bundles') statements.warning(key, bundleWarning.message, bundleWarning.suggestion)
+    else if (key === 'upgrade' && root.upgrade?.[insecure] === true && reader === 'machine') {
+      for (const other of Object.keys(root.upgrade).filter((each) => each !== insecure))
+        notYet(statements, `upgrade.${other}`, instead[key])
+    } else if (!onMachines.has(key)) notYet(statements, key, instead[key])
     else if (reader === 'agent') {
       statements.warning(key, 'only takes effect on a machine that runs the muster image')
     }
@@ -44,6 +49,7 @@ export function readMachine(root: RootBlock, statements: Statements, reader: Rea
     if (reader === 'machine') steps.forEach((step, index) => checkStep(step, name, index, statements))
   }
   if (reader === 'machine') {
+    warnOfInstall(root, statements)
     warnOfTemplates(root.write_files, ['write_files'], statements)
     warnOfTemplates(root.runcmd, ['runcmd'], statements)
     warnOfFiles(root.write_files, ['write_files'], statements)
@@ -60,9 +66,29 @@ export function readMachine(root: RootBlock, statements: Statements, reader: Rea
     stages,
     install: root.install,
     ...(root.wifi && { wifi: root.wifi }),
+    ...(root.upgrade?.[insecure] === true && { allowsInsecureUpgrades: true }),
   }
   if (reader === 'machine') warnOfAccess(machine, statements)
   return machine
+}
+
+const insecure = 'allow-insecure-registries'
+
+function warnOfInstall(root: RootBlock, statements: Statements): void {
+  if ([root.install?.['bundles'] ?? []].flat().length > 0)
+    statements.warning('install.bundles', bundleWarning.message, bundleWarning.suggestion)
+  for (const block of ['install', 'upgrade'] as const)
+    if (root[block]?.[insecure] === true)
+      statements.warning(
+        `${block}.${insecure}`,
+        'registry passwords can be intercepted; images must still be signed',
+        "Put the registry's CA in /etc/rancher/k3s/registries.yaml instead.",
+      )
+}
+
+/** Whether a machine applies this top-level key. */
+export function isAppliedKey(key: string): boolean {
+  return always.has(key) || onMachines.has(key)
 }
 
 /** Top-level keys that work on every system, or have warnings of their own. */
@@ -95,6 +121,7 @@ const onMachines: ReadonlySet<string> = new Set([
 /** Top-level keys without effect, and what to use instead. */
 const instead: Readonly<Partial<Record<keyof RootBlock, string>>> = {
   upgrade: 'use `muster upgrade` and its flags instead',
+  config_url: '`muster init --from FILE` fetches it once',
   reset: 'use `muster reset` and its flags instead',
 }
 

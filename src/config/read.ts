@@ -20,6 +20,7 @@ import type { RootBlock } from './schema/root.ts'
 import { isSecretFlag, isSecretName } from './secrets.ts'
 import { createStatements } from './statements.ts'
 import type { Statements } from './statements.ts'
+import { withUsualSpellings } from './spellings.ts'
 
 /** Zod would generate code for each schema, which pays only for many documents. */
 const once = { jitless: true }
@@ -66,7 +67,7 @@ export function readConfig(
   const files = sources
     .map((source) => locate(source, report))
     .filter((root) => root !== undefined)
-    .map((root) => withoutEmptyTexts(root))
+    .map((root) => withUsualSpellings(withoutEmptyTexts(root), report))
   for (const file of files) hideSecrets(file, report)
   for (const file of files) warnOfTypographicQuotes(file, report)
   refuseTwoTokens(files, report)
@@ -169,7 +170,8 @@ function refuseTwoTokens(files: readonly LocatedMap[], report: Report): void {
   }
 }
 
-function hideSecrets(value: Located, report: Report): void {
+/** Keeps the secrets of a file out of all excerpts. */
+export function hideSecrets(value: Located, report: Pick<Report, 'hide'>): void {
   if (value.kind === 'list') {
     for (const [index, item] of value.items.entries()) {
       hideSecrets(item, report)

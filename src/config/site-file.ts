@@ -109,7 +109,9 @@ const perNodeKeys: readonly string[] = [
   // Sites of Kairos may have one file for masters, and one for workers.
   'p2p.role',
   'k3s.enabled',
+  'k3s.enable',
   'k3s-agent.enabled',
+  'k3s-agent.enable',
 ]
 
 /** The per-node keys that a new version of the site file would set, change or remove. */
@@ -130,7 +132,7 @@ function isPerNode(key: string, value: unknown): boolean {
 }
 
 /** Whether a networkd file assigns a static address by interface name alone, which would match on every machine. */
-function isStaticAddress(file: string): boolean {
+export function isStaticAddress(file: string): boolean {
   const matchesByName = /^\s*(?:Name=(?:.*\s)?(?:e[mnt*]|\*)|Type=ether)/m.test(file)
   const matchesOneMachine = /^\s*(?:PermanentMACAddress|MACAddress|Host)=/m.test(file)
   return matchesByName && !matchesOneMachine && /^\s*Address=/m.test(file)
@@ -143,7 +145,9 @@ function isStaticAddress(file: string): boolean {
 export function isSameForMember(before: AgentConfig, after: AgentConfig, reader: Reader): boolean {
   const effective = ({ machine, ...config }: AgentConfig): object => {
     const { install, ...others } = machine
-    const mounts = [install?.['bind_mounts'], install?.['ephemeral_mounts'], install?.['data_disks']]
+    const mounts = ['bind_mounts', 'ephemeral_mounts', 'data_disks', 'extra-dirs-rootfs'].map(
+      (key) => install?.[key],
+    )
     const unused = {
       token: 0,
       admission: 0,

@@ -58,6 +58,11 @@ const catalogue = {
     hint: 'Each error above gives its file, line and column. `muster config schema` prints the allowed keys.',
     exitCode: 4,
   },
+  ERR_KERNEL_ARGUMENTS: {
+    message: 'The configuration does not fit this image: {detail}.',
+    hint: 'Kernel arguments are part of the signed image. Run `muster iso` with this configuration, or remove them from it.',
+    exitCode: 4,
+  },
   ERR_CONFIG_RELEASE: {
     message: 'This node cannot use the configuration that is being rolled out: {detail}.',
     hint: 'Roll out a corrected one with `muster config apply`. Per-node settings are in /config/cloud-config, or in /etc/muster on machines that do not run a muster image.',

@@ -24,7 +24,7 @@ export type DiskMode =
 
 /** An empty file system. */
 export interface NewFileSystem {
-  readonly type: 'ext4' | 'ext2' | 'vfat' | 'xfs'
+  readonly type: 'ext4' | 'ext3' | 'ext2' | 'vfat' | 'xfs'
   readonly label: string
   /** Encrypts it with this key of a volume. The region is that behind the volume's header. */
   readonly key?: Uint8Array

@@ -347,14 +347,7 @@ describe('config', () => {
     ['image', 'inject', 'none.iso', '--config', 'FILE'],
   ])('%s %s tells what no installer could carry out among the other mistakes', async (...words) => {
     const path = join(directory, 'install.yaml')
-    const lines = [
-      '#cloud-config',
-      'install:',
-      '  auto: true',
-      '  device: auto',
-      '  grub_options:',
-      '    a: b',
-    ]
+    const lines = ['#cloud-config', 'install:', '  auto: true', '  device: auto', '  passive:', '    size: 1']
     lines.push('  source: https://quay.io/x', '  encrypted_partitions: [DATA]', 'hostnme: x', '')
     writeFileSync(path, lines.join('\n'))
     const ran = await muster(words.map((word) => (word === 'FILE' ? path : word)))
@@ -362,7 +355,7 @@ describe('config', () => {
     const said = ran.stdout + ran.stderr
     const errors = said.split('\n').filter((line) => line.startsWith(path) && line.includes(' error: '))
     expect(errors).toEqual([
-      `${path}:5:3: error: install.grub_options: is not supported`,
+      `${path}:5:3: error: install.passive: is not supported`,
       `${path}:7:3: error: install.source: must name an image that begins with \`dir:\`, \`file:\` or \`oci:\``,
       `${path}:8:3: error: install.encrypted_partitions: can name only COS_OEM and COS_PERSISTENT, not "DATA"`,
       `${path}:9:1: error: hostnme: unknown key \`hostnme\``,

@@ -249,7 +249,7 @@ export async function build(
     extensions,
     mirrors,
     asBase,
-    kernelArguments,
+    kernelArguments: [...needs.arguments, ...kernelArguments],
     signal: invocation.signal,
     compression,
     trees: [...(contract === undefined ? [] : [contract.tree]), ...flags.texts('tree')],
@@ -298,16 +298,21 @@ function boardOf({ flags }: Invocation): BuildOptions['board'] {
 }
 
 /** What a configuration requires of its image. */
-export type Needs = Readonly<Record<'k3s' | 'wifi' | 'secureBoot', boolean>>
+export interface Needs extends Readonly<Record<'k3s' | 'wifi' | 'secureBoot', boolean>> {
+  /** For the kernel. */
+  readonly arguments: readonly string[]
+}
 
 export async function needsOf(text: string): Promise<Needs> {
   const { readConfig } = await import('../../config/index.ts')
   const { readInstallOptions } = await import('../../os/install/install-options.ts')
   const { config } = readConfig([{ path: '', text }], 'machine')
+  const { options } = readInstallOptions(config?.machine.install)
   return {
     k3s: config?.k3s.enabled !== false,
     wifi: config?.machine.wifi !== undefined,
-    secureBoot: readInstallOptions(config?.machine.install).options.encrypt === 'tpm',
+    secureBoot: options.encrypt === 'tpm',
+    arguments: options.kernelArguments ?? [],
   }
 }
 

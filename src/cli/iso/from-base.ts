@@ -49,7 +49,10 @@ export async function fromBase(
   const { flags, terminal, signal, site } = invocation
   const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
   refuseBuildFlags(invocation, needs)
-  const kernelArguments = parseKernelArguments(flags.text('kernel-arguments') ?? '').join(' ')
+  const kernelArguments = [
+    ...needs.arguments,
+    ...parseKernelArguments(flags.text('kernel-arguments') ?? ''),
+  ].join(' ')
   const extensions = extensionsOf(invocation)
   for (const warning of openSecrets(kernelArguments.split(' '), [])) say(`warning: ${warning}`)
   const trusted = trustedPublisher(invocation)

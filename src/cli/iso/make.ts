@@ -64,7 +64,12 @@ async function makeIso(
   const versionFor = async (natural: string, variant: readonly string[] = []): Promise<string> => {
     if (site === undefined) return typed.flags.text('image-version') ?? natural
     const imageKey = signingKey(await imageKeyPath(invocation, true), false).publicPem
-    made = versionOf(typed, site, architecture, { natural, imageKey, above, variant })
+    made = versionOf(typed, site, architecture, {
+      natural,
+      imageKey,
+      above,
+      variant: [...variant, ...needs.arguments],
+    })
     return made.version!
   }
   if (source === 'none') {

@@ -202,7 +202,7 @@ export interface VersionRule {
   /** The version of the base, or that of muster. */
   readonly natural: string
   readonly imageKey: string
-  /** The extensions that tell a base from the plain one of its version. */
+  /** The extensions that tell a base from the plain one of its version, and the configuration's kernel arguments. */
   readonly variant?: readonly string[]
   /** The versions that the site has. */
   readonly above: readonly string[]

@@ -40,7 +40,7 @@ const bundles = z
     }),
   )
   .optional()
-  .describe('Kairos bundles.')
+  .describe('Kairos bundles. Ignored: `muster init --from` turns known ones into applications.')
 
 /** Schema of Kairos' `bundles:`. */
 export const bundlesSchema: z.ZodType = bundles
@@ -62,7 +62,9 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
     data_disks: dataDisksSchema,
     reboot: flag('Reboot after installing.', true),
     poweroff: flag('Power off after installing.'),
-    source: text('Image to install: `dir:…`, `file:…` or `oci:…`. Default: the image on the install media.'),
+    source: text(
+      'Image to install: `dir:…`, `file:…` or `oci:…`, which a name such as `registry.example.com/os:1` may omit. Default: the image on the install media.',
+    ),
     firmware: text('Only `efi` is supported.'),
     'part-table': text('Only `gpt` is supported.'),
     partitions: z
@@ -79,7 +81,7 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
         'Partition sizes, under their Kairos names: `state` is each of the two image slots, and `oem` is `muster-config`. Default: chosen to fit the disk.',
       ),
     'extra-partitions': anything(
-      'Additional partitions: a list of `name`, `size` in MiB, `fs` (`ext4`, `ext2`, `vfat` or `none`) and `label`. If `fs` is omitted, a partition with a label gets ext2, as on Kairos, and one without is left unformatted. On an encrypted machine, each needs `encrypted: false`.',
+      'Additional partitions: a list of `name`, `size` in MiB, `fs` (`ext4`, `ext3`, `ext2`, `vfat` or `none`) and `label`. If `fs` is omitted, a partition with a label gets ext2, as on Kairos, and one without is left unformatted. On an encrypted machine, each needs `encrypted: false`.',
     ),
     'no-format': flag('Keep the existing partitions.'),
     force: flag('Replace an existing installation. Same as `reinstall: wipe`.'),
@@ -90,7 +92,9 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
     ),
     encrypted_partitions: texts('With `COS_PERSISTENT` or `COS_OEM`, the same as `encrypt: tpm`.'),
     skip_copy_kcrypt_plugin: flag('Skip the encryption plugin.'),
-    grub_options: variables('Boot loader variables.'),
+    grub_options: variables(
+      '`muster iso` builds `extra_cmdline` and `extra_active_cmdline` into the image as kernel arguments. Other options are ignored.',
+    ),
     'grub-entry-name': text('Name in the boot menu.'),
     bundles,
     env: texts('Lines for /etc/environment.'),
@@ -99,7 +103,10 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
     system: image,
     passive: image,
     'recovery-system': image,
-    'extra-dirs-rootfs': texts('Directories to create.'),
+    'extra-dirs-rootfs': texts('Mount points to create at every boot. Their contents do not persist.'),
+    'allow-insecure-registries': flag(
+      'Let the installer use a registry with plain HTTP or an untrusted certificate. The image must still be signed.',
+    ),
     wipe: oneOf(
       ['none', 'foreign'],
       'Which disks may be overwritten. `foreign` allows disks that hold data of another system.',
@@ -122,6 +129,9 @@ export const upgradeSchema: z.ZodType<InstallBlock | undefined> = z
   .strictObject({
     reboot: flag('Reboot after upgrading.'),
     poweroff: flag('Power off after upgrading.'),
+    'allow-insecure-registries': flag(
+      'Let an installed machine use a registry with plain HTTP or an untrusted certificate. The image must still be signed.',
+    ),
     recovery: flag('Upgrade the recovery system.'),
     system: image,
     'recovery-system': image,
@@ -129,7 +139,7 @@ export const upgradeSchema: z.ZodType<InstallBlock | undefined> = z
     'extra-dirs-rootfs': texts('Directories to create.'),
   })
   .optional()
-  .describe('Kairos upgrade settings. Ignored: use `muster upgrade`.')
+  .describe('Kairos upgrade settings. Ignored except for `allow-insecure-registries`: use `muster upgrade`.')
 
 /** Schema of Kairos' `reset:`. */
 export const resetSchema: z.ZodType<InstallBlock | undefined> = z

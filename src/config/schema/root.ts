@@ -35,6 +35,8 @@ export interface RootBlock {
   install?: InstallBlock | undefined
   upgrade?: InstallBlock | undefined
   reset?: InstallBlock | undefined
+  bundles?: unknown
+  config_url?: string | undefined
 }
 
 const root = z

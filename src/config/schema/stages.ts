@@ -204,6 +204,9 @@ export const unsupportedStepKeys: Readonly<Record<string, string>> = {
   systemd_firstboot: 'there is no first boot, because /etc is recreated at every boot',
 }
 
+/** Runs once in each boot, when k3s is ready on the node. */
+export const k3sReadyStage = 'provider-kairos.bootstrap.after.k3s-ready'
+
 /** Names of stages; each also with `.before` and `.after`. */
 export const stageNames: readonly string[] = [
   'rootfs',
@@ -222,6 +225,7 @@ export const stageNames: readonly string[] = [
     `kairos-${verb}`,
   ]),
   'kairos-agent.bootstrap',
+  k3sReadyStage,
   ...['master', 'master/ha', 'master/clusterinit', 'worker'].flatMap((role) => [
     `provider-kairos.bootstrap.before.${role}`,
     `provider-kairos.bootstrap.after.${role}`,
@@ -233,7 +237,9 @@ export const runStages: readonly string[] = [
   'initramfs',
   'fs',
   'boot',
+  'after-reset',
   'network',
+  k3sReadyStage,
   'reconcile',
   'before-install',
   'after-install',

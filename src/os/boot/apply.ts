@@ -1,7 +1,8 @@
+import { rmSync } from 'node:fs'
 import type { AgentConfig, Diagnostic } from '../../config/index.ts'
 import { formatDiagnostic, readConfig } from '../../config/index.ts'
 import { dataDiskRules } from '../model/data-disks.ts'
-import { systemPaths } from '../model/layout.ts'
+import { configPaths, systemPaths } from '../model/layout.ts'
 import { errorText } from '../../errors/index.ts'
 import { sha256 } from '../../system/sha256.ts'
 import { linkAirgapImages, prepareImportCache } from './airgap-links.ts'
@@ -13,9 +14,14 @@ import { planMounts } from '../model/wanted-mounts.ts'
 import { makeMounts } from './mounts.ts'
 import type { MachineSettings } from './run-stages.ts'
 import { StageRunner } from './run-stages.ts'
-import { exists, writeWhole } from './rooted-files.ts'
+import { exists, makeDirectory, readIfThere, under, writeWhole } from './rooted-files.ts'
 import type { StageProblem, StageResult } from './stage-report.ts'
 import { noteResult } from './stage-report.ts'
+import { k3sReadyStage } from '../../config/schema/stages.ts'
+import { syncPath } from '../../system/files.ts'
+import { argumentsFault, wantedArguments } from '../model/grub-options.ts'
+import { extraDirectories } from '../model/extra-directories.ts'
+import { stepsOf } from './steps.ts'
 
 /**
  * The early part of a boot: gathers the configuration, and applies what the rest of the boot needs. Failures are
@@ -57,14 +63,27 @@ export async function applyEarly(machine: Machine): Promise<StageResult> {
     const { faults } = await new DataDisks(machine).mount(config?.machine.install, true)
     for (const { message } of faults) say(message)
   })
+  for (const path of extraDirectories(config?.machine.install).filter((each) => !exists(root, each)))
+    await attempt('install.extra-dirs-rootfs', () => makeDirectory(root, path, { mode: 0o755 }))
+  await attempt('install', () => missingArguments(root, config))
   let result: StageResult = { stage: 'early', done: 0, durationMs: 0, problems: [] }
   if (config !== undefined) {
     const runner = new StageRunner(machine, settingsOf(config))
     await attempt('early', async () => {
-      result = await runner.early()
+      const mark = `${systemPaths.config}/${configPaths.afterReset}`
+      const isAfterReset = mode === 'installed' && exists(root, mark)
+      result = await runner.early(isAfterReset)
+      if (!isAfterReset) return
+      // Durably, before k3s starts: the steps may delete data.
+      rmSync(under(root, mark))
+      await syncPath(under(root, systemPaths.config))
     })
     await attempt('stages', () => {
-      for (const name of runner.wantedLater())
+      const awaitsK3s =
+        mode === 'installed' &&
+        config.k3s.enabled &&
+        stepsOf(config.machine.stages, k3sReadyStage).steps.length > 0
+      for (const name of [...runner.wantedLater(), ...(awaitsK3s ? ['k3s-ready'] : [])])
         writeWhole(root, `${systemPaths.stageWanted}${name}`, '', { mode: 0o644 })
     })
   }
@@ -82,6 +101,15 @@ export async function applyEarly(machine: Machine): Promise<StageResult> {
   }
   noteResult(root, whole)
   return whole
+}
+
+/** A rollback or an edit on the machine can leave it with an image that was built for another configuration. */
+function missingArguments(root: string, config: AgentConfig | undefined): readonly StageProblem[] {
+  const message = argumentsFault(
+    wantedArguments(config?.machine.install),
+    readIfThere(root, '/proc/cmdline') ?? '',
+  )
+  return message === undefined ? [] : [{ where: 'configuration', message, severity: 'warning' }]
 }
 
 /** For `--packages open-iscsi`: if two machines have one name, a target ends the session of one for the other. */

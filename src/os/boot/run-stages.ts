@@ -60,9 +60,9 @@ export class StageRunner {
 
   /**
    * The early part of a boot: host name, users and their keys, `write_files`, then the stages initramfs, fs and boot,
-   * then deferred files and `runcmd`.
+   * after a reset also after-reset, then deferred files and `runcmd`.
    */
-  async early(): Promise<StageResult> {
+  async early(isAfterReset = false): Promise<StageResult> {
     return this.#measured('early', async () => {
       const settings = this.#settings
       this.#searchPath = earlySearchPath
@@ -78,6 +78,7 @@ export class StageRunner {
       await this.#do('wifi', () => planWifi(settings.wifi, has))
       await this.#writeFiles()
       for (const stage of ['initramfs', 'fs', 'boot']) await this.#runSteps(stage)
+      if (isAfterReset) await this.#runSteps('after-reset')
       await this.#do('write_files', () => planWriteFiles(settings.writeFiles, true))
       await this.#followUp()
       await this.#runTogether(settings.runCommands)

@@ -2,11 +2,11 @@
 const blockBytesMax = 4_096
 
 /**
- * The command that makes an ext4 or ext2 without reserved blocks for root, on a disk with these logical sectors. The caller
+ * The command that makes an ext2, 3 or 4 without reserved blocks for root, on a disk with these logical sectors. The caller
  * chooses the `-E` options in `extended`, and appends the device.
  */
 export function mke2fsCommand(
-  type: 'ext4' | 'ext2',
+  type: 'ext4' | 'ext3' | 'ext2',
   label: string,
   sectorBytes: number,
   extended: string,

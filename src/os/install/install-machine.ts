@@ -31,6 +31,7 @@ import { cannotEncrypt, prepareEncryption } from './prepare-encryption.ts'
 import type { OnProgress } from './steps.ts'
 import { surveyDisks, withDisk } from './survey-disks.ts'
 import { VerifiedImage } from './verified-image.ts'
+import { requireArguments } from './config-fit.ts'
 
 /** Name of the loader in the firmware's list. */
 const loaderLabel = 'Muster'
@@ -134,6 +135,7 @@ export async function installMachine(
   say(choice.reason)
   if (choice.kind === 'none') throw new MusterError('ERR_DISK_NONE', { detail: refusalText(choice) })
   if (choice.kind === 'install') checkDataDisks(choice, choice.disk, init)
+  if (choice.kind === 'install') await checkArguments(image, options)
   // Not for a machine that is only handed over: a locked one must get to its prompt, whatever its firmware has lost.
   const encryption = choice.kind === 'install' ? await encryptionFor(image, init) : undefined
   if (init.dryRun) return { kind: 'dry-run', disk: choice.disk.path, reason: choice.reason }
@@ -208,6 +210,11 @@ function refusalText({ reason, table }: DiskChoice): string {
   return [reason, ...verdicts].join('; ')
 }
 
+/** Throws ERR_KERNEL_ARGUMENTS. */
+async function checkArguments(image: OpenImage, { kernelArguments }: InstallOptions): Promise<void> {
+  if (kernelArguments) requireArguments(kernelArguments, (await loadFile(image, imageFiles.installed)).bytes)
+}
+
 /** Throws what `prepareEncryption` throws. */
 async function encryptionFor(
   image: OpenImage,
@@ -230,6 +237,7 @@ export async function installOnPath(
     throw cannotEncrypt('a disk image has no TPM: install on the machine itself')
   await using source = closing(await installer.openSource(init.source))
   await using verified = new VerifiedImage(await openImage(source, init.verify), init)
+  await checkArguments(verified.image, init.options)
   if (await withDisk(installer, path, 'read', wasUsed))
     await prepareErasing(verified, path, `all data in ${path}`, init)
   return await installOn(installer, path, verified.image, init)

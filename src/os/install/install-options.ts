@@ -7,9 +7,12 @@ import { dataDiskRules, ruleFaults } from '../model/data-disks.ts'
 import type { DiskSelector } from '../model/disk-selector.ts'
 import { sizeBytes } from '../model/disk-selector.ts'
 import { partitionNames } from '../model/layout.ts'
-import { isInRegistry } from '../model/source-name.ts'
+import { isInRegistry, withScheme } from '../model/source-name.ts'
 import { planMounts } from '../model/wanted-mounts.ts'
 import type { ReinstallPolicy, WipePolicy } from '../model/disk-choice.ts'
+import { commandLineOptions, wantedArguments } from '../model/grub-options.ts'
+import { kernelWordsFault } from '../model/kernel-words.ts'
+import { extraDirectoryProblems } from '../model/extra-directories.ts'
 
 // `install:` of a cloud-config, as Kairos documents it. What this installer cannot do is an error, and never ignored.
 
@@ -29,6 +32,8 @@ export interface InstallOptions {
   readonly partitions: RequestedPartitions
   /** Of the persistent partition and the data disks. Left out: XFS where that is possible. */
   readonly fileSystem?: 'ext4'
+  /** The image must have them. */
+  readonly kernelArguments?: readonly string[]
   /** What the machine does after the installation. */
   readonly afterwards: 'reboot' | 'poweroff' | 'nothing'
 }
@@ -36,7 +41,15 @@ export interface InstallOptions {
 const mebibyte = 1_024 * 1_024
 
 /** Keys that other parts read (`bind_mounts`, …), or that ask for what is always the case. */
-const elsewhere = new Set(['bind_mounts', 'ephemeral_mounts', 'nousers'])
+const elsewhere = new Set([
+  'bind_mounts',
+  'ephemeral_mounts',
+  'extra-dirs-rootfs',
+  'allow-insecure-registries',
+  'bundles',
+  'grub-entry-name',
+  'nousers',
+])
 
 /** Keys that are read here. */
 const known = new Set([
@@ -54,6 +67,7 @@ const known = new Set([
   'extra-partitions',
   'no-format',
   'force',
+  'grub_options',
   'wipe',
   'reinstall',
   'encrypt',
@@ -80,10 +94,13 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
   const faults: RuleViolation[] = []
   const no: Refuse = (key, why) => void faults.push({ path: `install.${key}`, message: why })
   for (const [key, value] of Object.entries(install)) {
-    if (!known.has(key) && !elsewhere.has(key) && !isEmpty(value))
-      no(key, `is not supported${insteadOf(value)}`)
+    if (!known.has(key) && !elsewhere.has(key) && !isEmpty(value)) no(key, 'is not supported')
   }
-  if (install['no-format'] === true) no('no-format', 'is not supported: every partition is recreated')
+  if (install['no-format'] === true)
+    no(
+      'no-format',
+      'is not supported: every partition is recreated, which would erase those that you want to keep',
+    )
   if (![undefined, 'efi'].includes(textOf(install['firmware']))) no('firmware', 'must be `efi`')
   if (![undefined, 'gpt'].includes(textOf(install['part-table']))) no('part-table', 'must be `gpt`')
   if (textOf(install['device'])?.startsWith('script://')) no('device', 'cannot be a script')
@@ -93,7 +110,7 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
   const encrypt = readEncryption(install, no)
   const wishes = readSizes(install['partitions'], no)
   const stated = (['source', 'image'] as const).find((key) => textOf(install[key]) !== undefined)
-  const source = stated === undefined ? system.source : textOf(install[stated])
+  const source = stated === undefined ? system.source : sourceOf(install[stated])
   if (source !== undefined && !/^(dir|file):/.test(source) && !isInRegistry(source))
     no(stated ?? 'system', 'must name an image that begins with `dir:`, `file:` or `oci:`')
   if (recovery.source !== undefined && recovery.source !== source)
@@ -115,6 +132,7 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
         extra: readExtra(install['extra-partitions'], encrypt, no),
       },
       ...(fieldsOf(fieldsOf(install['partitions'])['persistent'])['fs'] === 'ext4' && { fileSystem: 'ext4' }),
+      ...readKernelArguments(install, no),
       afterwards: afterwardsOf(install),
     },
   }
@@ -125,11 +143,17 @@ export const installRule: Rule = ({ machine: { install } }) => [
   ...readInstallOptions(install).faults,
   ...smallSlots(readInstallOptions(install).options.partitions),
   ...withoutFileSystem(install?.['extra-partitions']),
-  ...planMounts(install).problems.map(({ key, index, message, severity }): RuleViolation => ({
-    path: `install.${key}.${index}`,
-    message,
-    ...(severity === 'warning' ? { severity } : {}),
-  })),
+  ...grubWarnings(install?.['grub_options']),
+  ...(isEmpty(install?.['grub-entry-name'])
+    ? []
+    : [{ path: 'install.grub-entry-name', message: `is ignored: ${noMenu}`, severity: 'warning' } as const]),
+  ...[...planMounts(install).problems, ...extraDirectoryProblems(install)].map(
+    ({ key, index, message, severity }): RuleViolation => ({
+      path: `install.${key}.${index}`,
+      message,
+      ...(severity === 'warning' ? { severity } : {}),
+    }),
+  ),
 ]
 
 /** A kernel, Node and k3s do not fit into less. */
@@ -168,13 +192,31 @@ function afterwardsOf(install: Readonly<Record<string, unknown>>): InstallOption
   return install['reboot'] === false ? 'nothing' : 'reboot'
 }
 
-/** The message for `grub_options`, which has kernel arguments in `extra_cmdline` and three similar keys. */
-function insteadOf(value: unknown): string {
-  const isKernels = isObject(value) && Object.keys(value).some((key) => key.endsWith('_cmdline'))
-  return isKernels
-    ? ': kernel arguments are built into the image with `muster image build --kernel-arguments`'
-    : ''
+function readKernelArguments(
+  install: Readonly<Record<string, unknown>>,
+  no: Refuse,
+): Pick<InstallOptions, 'kernelArguments'> {
+  for (const key of commandLineOptions) {
+    const fault = kernelWordsFault(textOf(fieldsOf(install['grub_options'])[key]) ?? '')
+    if (fault !== undefined) no(`grub_options.${key}`, fault)
+  }
+  const kernelArguments = wantedArguments(install)
+  return kernelArguments.length === 0 ? {} : { kernelArguments }
 }
+
+function grubWarnings(options: unknown): readonly RuleViolation[] {
+  return Object.entries(fieldsOf(options))
+    .filter(([key, value]) => key !== 'extra_cmdline' && !isEmpty(value))
+    .map(([key]) => ({
+      path: ['install', 'grub_options', key],
+      message: commandLineOptions.includes(key)
+        ? 'also applies to the installer and the recovery system'
+        : `is ignored: ${key.endsWith('_cmdline') ? 'all boot entries get `extra_cmdline`' : noMenu}`,
+      severity: 'warning',
+    }))
+}
+
+const noMenu = 'muster does not use GRUB'
 
 type Refuse = (key: string, why: string) => void
 
@@ -229,7 +271,12 @@ function readImage(
   for (const key of Object.keys(value)) {
     if (!['size', 'source', 'uri'].includes(key)) no(`${name}.${key}`, 'is not supported')
   }
-  return { source: textOf(value['source']) ?? textOf(value['uri']), bytes: bytesOf(value['size']) }
+  return { source: sourceOf(value['source']) ?? sourceOf(value['uri']), bytes: bytesOf(value['size']) }
+}
+
+function sourceOf(value: unknown): string | undefined {
+  const text = textOf(value)
+  return text && withScheme(text)
 }
 
 function readSizes(value: unknown, no: Refuse): Omit<RequestedPartitions, 'extra'> {
@@ -258,7 +305,7 @@ function readSizes(value: unknown, no: Refuse): Omit<RequestedPartitions, 'extra
 }
 
 /** File systems that the installer makes. */
-const fileSystems = ['ext4', 'ext2', 'vfat'] as const
+const fileSystems = ['ext4', 'ext3', 'ext2', 'vfat'] as const
 
 function readExtra(
   value: unknown,
@@ -298,7 +345,7 @@ function readExtra(
     const wanted = fs ?? (label === undefined ? 'none' : 'ext2')
     const fileSystem = fileSystems.find((each) => each === wanted)
     if (fileSystem === undefined && wanted !== 'none')
-      no(`${key}.fs`, 'must be `ext4`, `ext2`, `vfat` or `none`')
+      no(`${key}.fs`, 'must be `ext4`, `ext3`, `ext2`, `vfat` or `none`')
     const partition: ExtraPartition = {
       name: name ?? '',
       bytes: bytes ?? 0,

@@ -46,7 +46,9 @@ export async function proxyEnvironmentOf(root: string): Promise<Environment> {
 }
 
 /** How k3s pulls images on this machine, or will once it runs. muster's own variables take precedence. */
-export async function pullSettingsOf(root: string): Promise<PullSettings> {
+export async function pullSettingsOf(
+  root: string,
+): Promise<PullSettings & { readonly allowsInsecure: Readonly<Record<'install' | 'upgrade', boolean>> }> {
   const read = readerOf(root)
   const config = await configOf(root)
   // An installer, a recovery system and a node without a role lack muster's drop-in. They take the flags of both roles.
@@ -57,6 +59,10 @@ export async function pullSettingsOf(root: string): Promise<PullSettings> {
     .map((path) => ({ path, text: read(path) || (path === configPath ? planned : '') }))
   return {
     environment: { ...(config && environmentOf(config)), ...ownEnvironment(root) },
+    allowsInsecure: {
+      install: config?.machine.install?.['allow-insecure-registries'] === true,
+      upgrade: config?.machine.allowsInsecureUpgrades === true,
+    },
     privateRegistry: k3sValueIn(files, 'private-registry'),
     disablesDefaultEndpoint: /^(1|t|true)$/i.test(k3sValueIn(files, 'disable-default-registry-endpoint')),
   }

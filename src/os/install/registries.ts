@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { machineMarks } from '../../system/machine-marks.ts'
 import type { Architecture } from '../model/manifest.ts'
 import type { RegistryAccess } from '../registry/access.ts'
-import { defaultPatience } from '../registry/access.ts'
+import { defaultPatience, insecure } from '../registry/access.ts'
 import { dockerAccess } from '../registry/docker-access.ts'
 import type { RegistrySource, RegistrySourceOptions } from '../registry/image-source.ts'
 import { openRegistrySource } from '../registry/image-source.ts'
@@ -33,8 +33,10 @@ export async function openInRegistry(
 /** A machine with muster's image reaches registries as its k3s does, and any other computer as Docker does. */
 export async function accessOf(root: string): Promise<RegistryAccess> {
   if (!existsSync(join(root, machineMarks.boot))) return dockerAccess(process.env)
-  const { environment, ...flags } = await pullSettingsOf(root)
-  const access = await nodeAccess(root, environment, flags)
-  if (!existsSync(join(root, machineMarks.live))) return access
+  const { environment, allowsInsecure, ...flags } = await pullSettingsOf(root)
+  const isLive = existsSync(join(root, machineMarks.live))
+  const strict = await nodeAccess(root, environment, flags)
+  const access = allowsInsecure[isLive ? 'install' : 'upgrade'] ? insecure(strict) : strict
+  if (!isLive) return access
   return { ...access, patience: { ...defaultPatience, pausesMs: livePausesMs } }
 }

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { parseJson } from '../../core/model/json.ts'
 import type { InstallerComponents } from '../ports.ts'
 import { configPaths, persistentNames, persistentPaths, systemPaths } from '../model/layout.ts'
-import { MusterError } from '../../errors/index.ts'
+import { messageOf, MusterError } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
 import { exists, isMissing, namesIn, readIfThere, syncPath } from '../../system/files.ts'
 import type { ResetLevel } from '../model/reset-level.ts'
@@ -103,6 +103,7 @@ export async function performReset(
     }
     if (request.level === 'factory') await removeIdentity(root, onChange)
     if (request.level === 'data') await letJoinAgain(installer, root, onChange)
+    if (request.level !== 'soft') await markReset(installer, root, notes)
     notes.push(`reset ${request.level}: done`)
   }
   await rm(flag)
@@ -110,6 +111,15 @@ export async function performReset(
   onChange()
   // The reboot lets the initrd recreate what was removed: the links to container images, and the machine id.
   return { restart: request?.level === 'data' || request?.level === 'factory', notes }
+}
+
+/** Makes the next boot run the stage `after-reset`. A full partition must not keep the reset from ending. */
+async function markReset(installer: InstallerComponents, root: string, notes: string[]): Promise<void> {
+  try {
+    await installer.openText(join(root, systemPaths.config, configPaths.afterReset)).save('')
+  } catch (error) {
+    notes.push(`the stage after-reset will not run: ${messageOf(error)}`)
+  }
 }
 
 /** Cancels a requested reset that has not been performed yet. */

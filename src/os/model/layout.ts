@@ -183,6 +183,8 @@ export const configPaths = {
   sshKeys: 'ssh',
   /** JSON: a reset that the next boot performs. */
   reset: 'reset.json',
+  /** Exists from a reset that has removed data until the stage `after-reset` has run. */
+  afterReset: 'after-reset',
 } as const
 
 /** Below `systemPaths.config`, on an encrypted disk. No reset but `erase` removes them. */

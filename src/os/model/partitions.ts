@@ -38,7 +38,7 @@ export interface ExtraPartition {
   /** Above 0: what is left belongs to `muster-persistent`. */
   readonly bytes: number
   /** File system to make; undefined: none. */
-  readonly fileSystem: 'ext4' | 'ext2' | 'vfat' | undefined
+  readonly fileSystem: 'ext4' | 'ext3' | 'ext2' | 'vfat' | undefined
   readonly label: string
 }
 

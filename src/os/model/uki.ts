@@ -63,9 +63,14 @@ export function supportsXfs(file: Uint8Array): boolean {
   return (textOf(file, '.osrel') ?? '').split('\n').includes(xfsMark)
 }
 
+/** The kernel command line of a UKI, from the UKI or its first `ukiHeadBytes`. */
+export function commandLineIn(file: Uint8Array): string {
+  return textOf(file, '.cmdline') ?? ''
+}
+
 /** A value on the kernel command line of a UKI; empty if there is none. */
 export function kernelParameterOf(file: Uint8Array, key: string): string {
-  const words = (textOf(file, '.cmdline') ?? '').trim().split(/\s+/)
+  const words = commandLineIn(file).trim().split(/\s+/)
   return words.findLast((word) => word.startsWith(`${key}=`))?.slice(key.length + 1) ?? ''
 }
 

@@ -10,7 +10,7 @@ export interface WantedMount {
 
 /** A path that is not mounted, or need not be. */
 export interface MountProblem {
-  readonly key: 'bind_mounts' | 'ephemeral_mounts'
+  readonly key: 'bind_mounts' | 'ephemeral_mounts' | 'extra-dirs-rootfs'
   /** Its place in the list. */
   readonly index: number
   readonly path: string
@@ -88,8 +88,7 @@ export function planMounts(install: Readonly<Record<string, unknown>> | undefine
 
 /** Why nothing may be mounted at a path; undefined if it may. */
 export function mountRefusal(path: string): string | undefined {
-  if (!/^\/[^\0\n]+$/.test(path) || path.split('/').some((part) => part === '..' || part === '.'))
-    return 'is not an absolute path below /'
+  if (!isPlainPath(path)) return 'is not an absolute path below /'
   const against = refused.find((each) => isBelow(path, each.path) || isBelow(each.path, path))
   if (against !== undefined) return `cannot be mounted over: ${against.path}: ${against.reason}`
   const hidden = persistentPaths.find((each) => each !== path && isBelow(each, path))
@@ -102,4 +101,9 @@ export function mountRefusal(path: string): string | undefined {
 /** Whether a path is this directory, or below it. */
 export function isBelow(path: string, directory: string): boolean {
   return path === directory || path.startsWith(`${directory}/`)
+}
+
+/** Whether a path is absolute, below `/`, and without `.` and `..`. */
+export function isPlainPath(path: string): boolean {
+  return /^\/[^\0\n]+$/.test(path) && !path.split('/').some((part) => part === '..' || part === '.')
 }

@@ -45,6 +45,8 @@ export interface RegistryAccess {
   mirrorsOf(reference: RegistryReference): readonly Endpoint[]
   /** Whether a registry that has mirrors is never asked itself. */
   readonly usesOnlyMirrors?: boolean
+  /** Whether a registry that does not speak TLS is asked in plain HTTP. */
+  readonly allowsPlainHttp?: boolean
   credentialsOf(host: string, repository?: string): Promise<Credentials | undefined>
   tlsOf(host: string): Promise<HostTls>
   /** Has the proxy variables. */
@@ -60,4 +62,13 @@ export function endpointOf({ registry, repository }: RegistryReference): Endpoin
 export function decodeLogin(encoded: string): Credentials {
   const [username = '', ...rest] = Buffer.from(encoded, 'base64').toString().split(':')
   return { username, password: rest.join(':').replace(/\r?\n$/, '') }
+}
+
+/** The same access, also to registries with plain HTTP or an untrusted certificate. */
+export function insecure(access: RegistryAccess): RegistryAccess {
+  return {
+    ...access,
+    allowsPlainHttp: true,
+    tlsOf: async (host) => ({ ...(await access.tlsOf(host)), skipsVerification: true }),
+  }
 }

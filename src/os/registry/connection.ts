@@ -175,8 +175,8 @@ export class Connection {
       )
     } catch (error) {
       // As with Docker and containerd, a registry on this very machine may do without TLS.
-      if (url.protocol === 'http:' || path.includes('://') || !isLoopback(url) || !isPlainHttp(error))
-        throw error
+      const mayBePlain = isLoopback(url) || this.#options.access.allowsPlainHttp === true
+      if (url.protocol === 'http:' || path.includes('://') || !mayBePlain || !isPlainHttp(error)) throw error
       this.#base.protocol = 'http:'
       return this.#sendTo(path, request)
     }

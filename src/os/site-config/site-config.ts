@@ -15,7 +15,7 @@ import type { Installed } from '../../core/ports.ts'
 import { keysOf } from '../../core/token/key-schedule.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
 import { MusterError } from '../../errors/index.ts'
-import { isCode, isMissing, namesIn } from '../../system/files.ts'
+import { isCode, isMissing, namesIn, readIfPossible } from '../../system/files.ts'
 import { createTextFile } from '../disk/text-file.ts'
 import type { ConfigCandidate, ConfigRecords } from '../model/config-trial.ts'
 import {
@@ -38,6 +38,7 @@ import { savedText } from '../../system/saved-text.ts'
 import { tokenPrimitives } from '../../adapters/crypto.ts'
 import { sha256 } from '../../system/sha256.ts'
 import { canonical, networkOf, type TokenChange, tokenIn, withValue } from './later-token.ts'
+import { argumentsFault, wantedArguments } from '../model/grub-options.ts'
 
 /** Where a node keeps its configuration, and the records about one from a rollout. */
 export interface SiteConfigPlaces {
@@ -51,6 +52,8 @@ export interface SiteConfigPlaces {
   readonly mark: TextFile
   /** Whether the files are for a machine that applies all of a configuration, or for an agent alone. */
   readonly reader: 'machine' | 'agent'
+  /** The kernel command line of this boot. Left out on a system without muster's image. */
+  readonly commandLine?: () => string
 }
 
 /** What a start is to use in place of the site's file. */
@@ -244,7 +247,7 @@ export class SiteConfig {
 
   /** Refuses a configuration that would take this node out of its cluster. Returns true if it changes nothing here. */
   async #check(text: string): Promise<boolean> {
-    const { reader, path } = this.#places
+    const { reader, path, commandLine } = this.#places
     const sources = await this.#places.sources()
     const own = await this.own()
     const [lost] = machineKeysChanged(own?.text ?? '', text)
@@ -255,6 +258,11 @@ export class SiteConfig {
     const next = readConfig(withSiteFile(sources, { path: own?.path ?? path, text }), reader)
     if (next.config === undefined) throw refused(errorLocations(next.diagnostics))
     const before = readConfig(sources, reader).config
+    // An argument that a rollback has taken away must not block other changes.
+    const earlier = wantedArguments(before?.machine.install)
+    const added = wantedArguments(next.config.machine.install).filter((word) => !earlier.includes(word))
+    const fault = commandLine && argumentsFault(added, commandLine())
+    if (fault !== undefined) throw refused(`${fault}: run \`muster site upgrade\` first`)
     if (before === undefined) return false
     const { token, tokenFile, stateDirectory } = next.config
     if (stateDirectory !== before.stateDirectory)
@@ -301,6 +309,7 @@ export function siteConfigOfMachine(root: string): SiteConfig {
     records: createTextFile(join(root, systemPaths.config, configPaths.siteConfig), 0o600),
     mark: createTextFile(join(root, systemPaths.configTrial)),
     reader: 'machine',
+    commandLine: () => readIfPossible(join(root, '/proc/cmdline')) ?? '',
   })
 }
 

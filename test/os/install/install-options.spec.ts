@@ -61,8 +61,8 @@ describe('the configuration of an installation', () => {
     [{ image: 'http:x' }, 'image'],
     [{ system: { uri: 'http:x' } }, 'system'],
     [{ encrypted_partitions: ['x'] }, 'encrypted_partitions'],
-    [{ grub_options: { a: 'b' } }, 'grub_options'],
-    [{ bundles: [{}] }, 'bundles'],
+    [{ grub_options: { extra_cmdline: 'init=/bin/sh' } }, 'grub_options.extra_cmdline'],
+    [{ image: 'out/muster.iso' }, 'image'],
     [{ partitions: { bios: { size: 1 } } }, 'partitions.bios'],
     [{ partitions: { oem: { size: 1, fs: 'ext2' } } }, 'partitions.oem.fs'],
     [{ 'recovery-system': { source: 'dir:x' } }, 'recovery-system.source'],
@@ -74,11 +74,12 @@ describe('the configuration of an installation', () => {
     expect(readInstallOptions(block).faults.map(({ path }) => path)).toEqual([`install.${key}`])
   })
 
-  it('says where arguments of the kernel belong, if there are any', () => {
-    expect(readInstallOptions({ grub_options: { extra_cmdline: '' } }).faults).toEqual([])
-    const { faults } = readInstallOptions({ grub_options: { extra_cmdline: 'console=ttyS1' } })
-    expect(faults[0]?.message).toContain('`muster image build --kernel-arguments`')
-  })
+  it.each(['registry.example.com/os', 'localhost:5000/os', 'shop/os:1'])(
+    'finds %s in a registry',
+    (image) => {
+      expect(readInstallOptions({ image })).toMatchObject({ faults: [], options: { source: `oci:${image}` } })
+    },
+  )
 
   const extra = (...partitions: readonly object[]): readonly string[] =>
     readInstallOptions({

@@ -1,0 +1,30 @@
+import type { Report } from './diagnostics.ts'
+import { type LocatedMap, toPlain } from './positions.ts'
+import { rewrite } from './rewrite.ts'
+
+const switches: ReadonlyMap<string, readonly [written: string, meant: string]> = new Map([
+  ['k3s', ['enable', 'enabled']],
+  ['k3s-agent', ['enable', 'enabled']],
+  ['kubevip', ['enabled', 'enable']],
+])
+
+/** Corrects the few misspellings that are common in Kairos' files and have only one meaning, with a warning for each. */
+export function withUsualSpellings(file: LocatedMap, report: Report): LocatedMap {
+  return rewrite(file, ({ at, value }, key) => {
+    if (/^(write_files|stages\..+\.\d+\.files)\.\d+\.name$/.test(key)) {
+      report.warning(at, key, 'is ignored: a file has only a `path`')
+      return undefined
+    }
+    const names = switches.get(key)
+    if (names === undefined || value.kind !== 'map') return value
+    const [written, meant] = names
+    const [entry, other] = [value.entries.get(written), value.entries.get(meant)]
+    if (entry === undefined) return value
+    if (other !== undefined && toPlain(other.value) !== toPlain(entry.value))
+      report.error(entry.at, `${key}.${written}`, `contradicts \`${key}.${meant}\``, 'Remove this key.')
+    else report.warning(entry.at, `${key}.${written}`, `is read as \`${key}.${meant}\``)
+    const entries = new Map(value.entries).set(meant, other ?? entry)
+    entries.delete(written)
+    return { ...value, entries }
+  })
+}
