@@ -57,13 +57,14 @@ Durations are a whole number with a unit: \`500ms\`, \`3s\`, \`5m\`, \`1h\`.
 const kairosGuide = `
 ## Kairos' keys
 
-You can start from a Kairos configuration. \`muster config validate\` warns about keys that have no effect, and reports
+You can [convert](../getting-started/install.md#migrate-from-kairos) a Kairos configuration, or use it directly. \`muster config validate\` warns about keys that have no effect, and reports
 keys that you must remove as errors. If a Kairos key and a muster key control the same setting, they must agree; otherwise
 the error names both. As in Kairos, an empty string (\`role: ""\`) means unset, except where the default is dangerous.
 
 There are three deliberate differences:
 
 * \`p2p.auto.ha.master_nodes\` counts the servers *in addition to* the first, while \`muster.control_plane\` counts all of them.
+* \`k3s.enable\`, \`k3s-agent.enable\`, \`kubevip.enabled\` and a file's \`name\` pass with a warning. Other misspellings are errors.
 * By default, a cluster with three or more nodes has three servers. Kairos defaults to one.
 * muster uses no public relays. Machines behind different NATs need [one reachable node or your own relay](../guides/networks.md).
 
@@ -86,7 +87,7 @@ muster image applies the first nine; [machine.md](../guides/machine.md) explains
 The remaining keys are parsed but not implemented, and cause a warning; use \`muster upgrade\` and \`muster machine reset\` instead.
 On any other OS, the agent ignores all of these keys and warns about them.
 
-Unsupported \`install\` options (\`grub_options\`, \`bundles\`, …) are errors in
+Unsupported \`install\` options (\`no-format\`, \`passive\`, …) are errors in
 \`muster config validate\`, \`muster image build\`, \`muster image inject\` and the installer. This table lists the supported
 ones; \`muster config schema\` prints the keys of the other blocks.
 

@@ -113,8 +113,10 @@ export function parseCommand(
   })
   const values = new Map<string, string[]>()
   const words: string[] = []
+  let list = words
   for (const token of tokens) {
-    if (token.kind === 'positional') words.push(token.value)
+    if (token.kind === 'positional') list.push(token.value)
+    else list = words
     if (token.kind !== 'option') continue
     const flag = flags.get(token.name)
     if (flag === undefined) {
@@ -141,6 +143,7 @@ export function parseCommand(
       throw usage(`${token.rawName} is given twice`)
     }
     values.set(flag.key, [...given, value])
+    if (flag.takesList) list = values.get(flag.key)!
   }
   for (const flag of flags.values()) {
     if (flag.default !== undefined && !values.has(flag.key)) values.set(flag.key, [flag.default])

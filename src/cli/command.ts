@@ -18,6 +18,8 @@ export interface Flag {
   /** Its default in a site folder, given the flags that were typed. */
   readonly inSite?: (site: SiteFolder, typed: FlagValues) => string | readonly string[] | undefined
   readonly multiple?: boolean
+  /** The words that follow its value are values too, as from `--from *.yaml`. */
+  readonly takesList?: true
   /** An empty value is harmless. Elsewhere it is refused: it usually comes from a variable that is not set. */
   readonly mayBeEmpty?: true
 }

@@ -98,16 +98,14 @@ export function writtenFlags(root: RootBlock): readonly WrittenFlag[] {
   )
 }
 
+/** Words of a shell line, with their quotes. */
+export function writtenWords(line: string): readonly string[] {
+  return line.match(/(?:[^\s"']|"[^"]*"|'[^']*')+/g) ?? []
+}
+
 /** Words of a shell line: quotes group, nothing is expanded. */
 function splitWords(line: string): string[] {
-  const words: string[] = []
-  for (const match of line.matchAll(/(?:[^\s"']|"[^"]*"|'[^']*')+/g)) {
-    words.push(
-      match[0].replaceAll(
-        /"([^"]*)"|'([^']*)'/g,
-        (_, double?: string, single?: string) => double ?? single ?? '',
-      ),
-    )
-  }
-  return words
+  return writtenWords(line).map((word) =>
+    word.replaceAll(/"([^"]*)"|'([^']*)'/g, (_, double?: string, single?: string) => double ?? single ?? ''),
+  )
 }

@@ -230,7 +230,7 @@ function warnOfP2p({ dynamic_roles, vpn, auto }: P2pBlock, statements: Statement
 }
 
 /** Variables that k3s reads in place of flags that muster derives from the plan. */
-const plannedVariables =
+export const plannedVariables: RegExp =
   /^K3S_(URL|(AGENT_)?TOKEN(_FILE)?|NODE_NAME|CONFIG_FILE|DATA_DIR|CLUSTER_(INIT|RESET)|KUBECONFIG_\w+)$/
 
 function warnOfK3s(

@@ -86,11 +86,6 @@ function warnOfInstall(root: RootBlock, statements: Statements): void {
       )
 }
 
-/** Whether a machine applies this top-level key. */
-export function isAppliedKey(key: string): boolean {
-  return always.has(key) || onMachines.has(key)
-}
-
 /** Top-level keys that work on every system, or have warnings of their own. */
 const always: ReadonlySet<string> = new Set([
   'muster',

@@ -58,6 +58,11 @@ const catalogue = {
     hint: 'Each error above gives its file, line and column. `muster config schema` prints the allowed keys.',
     exitCode: 4,
   },
+  ERR_CONFIG_URL: {
+    message: 'Cannot fetch the config_url {url}: {detail}.',
+    hint: 'Remove `config_url` from the file, and add a copy of what it names to --from.',
+    exitCode: 4,
+  },
   ERR_KERNEL_ARGUMENTS: {
     message: 'The configuration does not fit this image: {detail}.',
     hint: 'Kernel arguments are part of the signed image. Run `muster iso` with this configuration, or remove them from it.',

@@ -117,14 +117,20 @@ async function init(invocation: Invocation): Promise<void> {
   terminal.stderr.write(nextSteps({ path, keyPath, method, isEncrypted, hasRelay: flags.isSet('relay') }))
 }
 
+export interface SiteDraft extends Pick<Site, 'method' | 'isEncrypted' | 'machines'> {
+  readonly text: string
+  readonly operatorKey: OperatorKey
+}
+
 /** Asks what the flags leave open, and makes the configuration and key of a new site. It writes nothing. */
-export async function askForSite(
-  invocation: Invocation,
-  asker: Asker,
-  path: string,
-): Promise<
-  Pick<Site, 'method' | 'isEncrypted'> & { readonly text: string; readonly operatorKey: OperatorKey }
-> {
+export async function askForSite(invocation: Invocation, asker: Asker, path: string): Promise<SiteDraft> {
+  const draft = await draftSite(invocation, asker)
+  await refuseFaults(path, draft.text, draft.method, invocation.terminal)
+  return draft
+}
+
+/** The same, for a caller that adds to the configuration before it is validated. */
+export async function draftSite(invocation: Invocation, asker: Pick<Asker, 'ask'>): Promise<SiteDraft> {
   const { flags, terminal } = invocation
   const relays = await relaysOf(flags)
   const answer = (flag: string, question: string, usual: string): Promise<string> =>
@@ -182,8 +188,7 @@ export async function askForSite(
     erases,
     apiAddress: flags.text('api-address'),
   })
-  await refuseFaults(path, text, method, terminal)
-  return { text, operatorKey, method, isEncrypted }
+  return { text, operatorKey, method, isEncrypted, machines }
 }
 
 /** Throws ERR_USAGE if the file exists. */

@@ -8,9 +8,10 @@ import { layout, SiteFolder } from '../../client/folder/site-folder.ts'
 import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { usage } from '../arguments.ts'
 import type { Command, Invocation } from '../command.ts'
+import type { KairosExtras } from '../from-kairos.ts'
 import { isK3sVersion, k3sVersion } from '../k3s-release.ts'
 import { askerOf } from '../questions.ts'
-import { newSiteFlags, packageSteps, askForSite } from './config-init.ts'
+import { newSiteFlags, packageSteps, askForSite, type SiteDraft } from './config-init.ts'
 import { writeNewKey } from './key.ts'
 
 export const initCommand: Command = {
@@ -18,7 +19,8 @@ export const initCommand: Command = {
   summary: 'Create a folder that holds a site: its configuration, token and keys',
   description: `Prompts for anything not given as a flag; a script needs --machines and --ssh-key. DIR must be new or empty. In it,
 commands need no --host, --operator-key or --config; elsewhere, $MUSTER_SITE names it. With --config, it adopts an
-existing site, and copies its files. See docs/guides/site-folder.md.`,
+existing site, and copies its files. With --from, it converts Kairos' cloud-configs into a new site, and lists what it
+drops. See docs/guides/site-folder.md.`,
   positionals: [{ name: 'DIR', optional: true }],
   flags: {
     name: { type: 'string', value: 'NAME', summary: 'display name of the site (default: that of DIR)' },
@@ -34,6 +36,13 @@ existing site, and copies its files. See docs/guides/site-folder.md.`,
       value: 'FILE',
       summary: 'adopt the site with this configuration (`-` for stdin)',
     },
+    from: {
+      type: 'string',
+      value: 'FILE…',
+      multiple: true,
+      takesList: true,
+      summary: "convert Kairos' cloud-configs (`-` for stdin)",
+    },
     key: {
       aliases: ['operator-key'],
       type: 'string',
@@ -46,17 +55,24 @@ existing site, and copies its files. See docs/guides/site-folder.md.`,
   examples: [
     'muster init shop',
     'muster init shop --machines 3 --ssh-key github:NAME --erase always',
+    'muster init shop --from server.yaml worker.yaml --machines 3',
     'muster init shop --config site.yaml --operator-key muster-operator.key --signing-key .cache/image/signing.key',
   ],
   run: init,
 }
 
-type Draft = NewFolder & { readonly nextSteps: string }
+type Draft = NewFolder & {
+  readonly nextSteps: string
+  readonly complete?: KairosExtras['complete'] | undefined
+}
 
 async function init(invocation: Invocation): Promise<void> {
   const { words, flags, terminal, signal } = invocation
   const { createFolder, requireEmpty } = await import('../../client/folder/create.ts')
   const site = new SiteFolder(words[0] ?? '.')
+  const last = flags.texts('from').slice(1).at(-1)
+  if (words.length === 0 && last !== undefined && last !== '-' && !existsSync(last))
+    throw usage(`--from: ${last} does not exist. If it is the new folder, name it before --from`)
   await requireEmpty(site)
   const keys = { imageKey: flags.text('signing-key'), secureBoot: flags.text('secure-boot') }
   const base = flags.text('base')
@@ -78,6 +94,7 @@ async function init(invocation: Invocation): Promise<void> {
   const stored = (value?: string): string | undefined =>
     value && isAbsolute(value) ? site.stored(value) : value
   await site.changeSettings({ base: stored(given), k3s: stored(k3s) })
+  await draft.complete?.(site)
   if (site.existing('operatorKey') !== undefined) {
     const { saveSite, printTo } = await import('../site-run.ts')
     await (
@@ -105,7 +122,10 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
   if (!isOutside && !inFolder.endsWith('.key'))
     throw usage('--operator-key: inside the folder, its name must end in .key, so that Git ignores it')
   using asker = askerOf(invocation)
-  const { text, operatorKey, method, isEncrypted } = await askForSite(invocation, asker, layout.config)
+  const { text, operatorKey, method, isEncrypted, kairos }: SiteDraft & { kairos?: KairosExtras } =
+    flags.isSet('from')
+      ? await (await import('../from-kairos.ts')).askForKairosSite(invocation, asker)
+      : await askForSite(invocation, asker, layout.config)
   const question = 'Which k3s goes on the ISO: a version, a path, or `none`?'
   // A base image brings its own.
   const hasK3s = flags.isSet('k3s') || (method === 'iso' && (flags.text('base') ?? 'none') === 'none')
@@ -116,7 +136,7 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
       !keys.secureBoot &&
       '  muster image keys          makes the Secure Boot keys (docs/guides/secure-boot.md)',
     method === 'iso'
-      ? '  muster iso                 write the ISO to a stick, and boot the machines'
+      ? kairos?.isoSteps || '  muster iso                 write the ISO to a stick, and boot the machines'
       : packageSteps(layout.config),
     '  muster kubeconfig --wait   finds the machines, and sets up kubectl',
   ]
@@ -127,6 +147,8 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
       ...(flags.isSet('key') && { operatorKey: isOutside ? keyPath : inFolder }),
     },
     config: text,
+    files: kairos?.files,
+    complete: kairos?.complete,
     nextSteps: steps.filter(Boolean).join('\n'),
     writeKeys: async () => {
       await copyKeys(site, keys)
@@ -141,7 +163,7 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
 
 async function adopt({ flags, terminal }: Invocation, site: SiteFolder, keys: GivenKeys): Promise<Draft> {
   const { adopted } = await import('../../client/folder/adopt.ts')
-  const stray = ['name', ...Object.keys(newSiteFlags)].find((name) => flags.isSet(name))
+  const stray = ['name', 'from', ...Object.keys(newSiteFlags)].find((name) => flags.isSet(name))
   if (stray !== undefined) throw usage(`--${stray} is for a new site, and has no effect with --config`)
   const path = flags.text('config') ?? ''
   const config = textOfBytes(path, await readGivenBytes(path, terminal.stdin))

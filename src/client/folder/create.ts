@@ -20,6 +20,8 @@ export async function requireEmpty({ directory }: SiteFolder): Promise<void> {
 export interface NewFolder {
   readonly settings: SiteSettings
   readonly config: string
+  /** More files, by their paths in the folder. */
+  readonly files?: Readonly<Record<string, string>> | undefined
   /** Writes the keys into `secrets/`, which exists by then. */
   readonly writeKeys: () => Promise<void>
 }
@@ -27,7 +29,7 @@ export interface NewFolder {
 /** After a failure or an abort, nothing of the folder remains. Throws ERR_SITE_EXISTS, ERR_SITE_FOLDER. */
 export async function createFolder(
   site: SiteFolder,
-  { settings, config, writeKeys }: NewFolder,
+  { settings, config, files = {}, writeKeys }: NewFolder,
   signal: AbortSignal,
 ): Promise<void> {
   const { directory } = site
@@ -50,6 +52,11 @@ export async function createFolder(
     await write('README.md', readmeOf(settings))
     await write(layout.config, config)
     await write(layout.configCopy, config)
+    for (const [name, text] of Object.entries(files)) {
+      const made = await mkdir(dirname(join(directory, name)), { recursive: true })
+      if (made !== undefined) undo.defer(() => rm(made, { recursive: true }))
+      await write(name, text)
+    }
     await syncPath(secrets)
     await write(layout.settings, jsonText(settings))
     await syncPath(directory)

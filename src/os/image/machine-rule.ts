@@ -1,5 +1,5 @@
 import type { AgentConfig, RuleViolation, MachineConfig, Rule, StageStep, User } from '../../config/index.ts'
-import { runStages } from '../../config/schema/stages.ts'
+import { k3sReadyStage, runStages } from '../../config/schema/stages.ts'
 import type { AccountFiles } from '../boot/accounts.ts'
 import { parse, planAccounts } from '../boot/accounts.ts'
 import type { Action } from '../boot/actions.ts'
@@ -70,7 +70,15 @@ class Rehearsal {
     )
     this.#addUsers(machine.users, (index) => ['users', String(index)])
     this.#check([], planWriteFiles(machine.writeFiles, false))
-    for (const stage of runStages) this.#runStage(machine, stage)
+    for (const stage of runStages) {
+      const earlier = this.faults.length
+      this.#runStage(machine, stage)
+      // Before 0.5.0, a configuration was valid whatever the steps of these two did.
+      if (stage === 'after-reset' || stage === k3sReadyStage)
+        this.faults.push(
+          ...this.faults.splice(earlier).map((fault): RuleViolation => ({ ...fault, severity: 'warning' })),
+        )
+    }
     this.#check([], planWriteFiles(machine.writeFiles, true))
     for (const [index, command] of machine.runCommands.entries())
       this.#checkCommand(['runcmd', String(index)], [command].flat().join(' '))

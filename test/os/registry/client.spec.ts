@@ -371,6 +371,22 @@ describe('the flags of k3s', () => {
   })
 })
 
+it.each(['install', 'upgrade'])(
+  '%s.allow-insecure-registries applies only to its own system',
+  async (block) => {
+    write('run/muster/boot.json', '{}')
+    write('etc/muster/site.yaml', `${block}: {allow-insecure-registries: true}`)
+    // The same server, under an address that does not count as loopback.
+    const host = registry.host.replace('127.0.0.1', '0.0.0.0')
+    for (const system of ['upgrade', 'install']) {
+      if (system === 'install') write('run/muster/live', '')
+      const access = { ...(await accessOf(directory)), environment: {}, patience: plainAccess.patience! }
+      expect(await pull(access, `${host}/os:stable`).catch(() => false)).toBe(system === block)
+      expect((await access.tlsOf(host)).skipsVerification).toBe(system === block)
+    }
+  },
+)
+
 describe('a proxy', () => {
   it('gets the requests', async () => {
     const mirrorsOf: RegistryAccess['mirrorsOf'] = () => [

@@ -197,10 +197,11 @@ describe('an install', () => {
   function install(
     { disk }: MemoryMachine,
     say = vi.fn<(line: string) => void>(),
+    block = {},
   ): ReturnType<typeof installOnPath> {
     const ports = { fileSystems: createMemoryFileSystems(), openDisk: async () => disk }
     return installOnPath(withRegistries({ ...createInstaller(), ...ports }, { root }), '/dev/vda', {
-      options: readInstallOptions({}).options,
+      options: readInstallOptions(block).options,
       source: name,
       verify,
       cloudConfig: [],
@@ -209,6 +210,16 @@ describe('an install', () => {
       runStage: async () => {},
     })
   }
+
+  it('writes nothing if the image lacks a kernel argument of the configuration', async () => {
+    const machine = new MemoryMachine(blankMachine)
+    await push(one)
+    const writes = vi.spyOn(machine.disk, 'write')
+    await expect(
+      install(machine, undefined, { grub_options: { extra_cmdline: 'iommu=pt' } }),
+    ).rejects.toMatchObject({ code: 'ERR_KERNEL_ARGUMENTS' })
+    expect(writes).not.toHaveBeenCalled()
+  })
 
   it.each([true, false])(
     'leaves a disk with data as it was if a byte has changed (room: %s)',

@@ -42,9 +42,9 @@ export async function writeOwnerIso(base: OpenBase, output: string, owner: Owner
     await rm(part, { force: true })
     await using file = await open(part, 'wx+', 0o600)
     const { flushed } = await copyVerified(base, file, owner)
-    await owner.check(part)
     const media = openMedia(part)
     const manifest = fillEntries(base, media, file.fd, owner)
+    await owner.check(part)
     const encoded = encodeManifest(manifest)
     if (manifest.version !== base.header.version) resizeManifest(base.name, media, file.fd, encoded.length)
     const files = {
