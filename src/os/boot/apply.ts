@@ -65,7 +65,7 @@ export async function applyEarly(machine: Machine): Promise<StageResult> {
   })
   for (const path of extraDirectories(config?.machine.install).filter((each) => !exists(root, each)))
     await attempt('install.extra-dirs-rootfs', () => makeDirectory(root, path, { mode: 0o755 }))
-  await attempt('install', () => missingArguments(root, config))
+  await attempt('install', async () => missingArguments(root, config))
   let result: StageResult = { stage: 'early', done: 0, durationMs: 0, problems: [] }
   if (config !== undefined) {
     const runner = new StageRunner(machine, settingsOf(config))
