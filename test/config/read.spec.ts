@@ -357,7 +357,7 @@ describe('mistakes', () => {
     ['control_plane: 3', 'Did you mean `muster.control_plane`?'],
     ['p2p: {rol: master}', 'Did you mean `role`?'],
     ['p2p: {role: mastr}', 'Did you mean `master`?'],
-    ['k3s: {enable: true}', 'Did you mean `enabled`?'],
+    ['k3s: {enabld: true}', 'Did you mean `enabled`?'],
     ['muster: {discovery: {mdns: yes}}', 'Use `true`.'],
     ['muster: {control_plane: "3"}', 'Remove the quotes: `3`.'],
     ['muster: {peers: 192.0.2.1}', 'Use a list: one line starting with `- ` per item.'],

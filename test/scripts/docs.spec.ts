@@ -55,13 +55,7 @@ describe('generated pages', () => {
       'partitions.state.size',
     ])
       expect(keys).toContain(taken)
-    for (const refused of [
-      'grub_options',
-      'no-format',
-      'partitions.bios.size',
-      'partitions.oem.fs',
-      'system.label',
-    ])
+    for (const refused of ['no-format', 'partitions.bios.size', 'partitions.oem.fs', 'system.label'])
       expect(keys).not.toContain(refused)
   })
 

@@ -95,7 +95,7 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
     grub_options: variables(
       '`muster iso` builds `extra_cmdline` and `extra_active_cmdline` into the image as kernel arguments. Other options are ignored.',
     ),
-    'grub-entry-name': text('Name in the boot menu.'),
+    'grub-entry-name': text('Ignored: muster does not use GRUB.'),
     bundles,
     env: texts('Lines for /etc/environment.'),
     bind_mounts: texts('Paths that persist across reboots.'),

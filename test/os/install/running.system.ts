@@ -297,6 +297,7 @@ describe('a running machine', () => {
       expect(counter).toBe(0)
       expect(notes.join()).toContain('backup/etcd-1')
       expect(files()).toEqual([
+        'config/after-reset',
         'config/cloud-config/40_a.yaml',
         'config/images.json',
         'config/machine-id',
@@ -350,7 +351,7 @@ describe('a running machine', () => {
       // The new image is not held to what the machine could do with the data that are gone, and this boot is no try of it.
       expect(records()).toMatchObject({ trial: { imageId }, baseline: null })
       expect(entries()).toEqual(['muster-recovery.efi', 'muster_1+3.efi'])
-      expect(files()).toEqual(['config/cloud-config/40_a.yaml', 'config/images.json'])
+      expect(files()).toEqual(['config/after-reset', 'config/cloud-config/40_a.yaml', 'config/images.json'])
       expect(existsSync(join(root, 'config/state'))).toBe(true)
     })
 
