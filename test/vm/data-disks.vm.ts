@@ -39,7 +39,8 @@ async function powerOn(lab: VmLab, ...disks: string[]) {
 }
 
 describe.skipIf(isSkipped)(`data disks${skipNote}`, () => {
-  const lab = steppedLab('disks', () => ({ nodes: 1, iso: isoOf('a'), install }))
+  const more = 'stages: { after-reset: [{ commands: [echo reset >>/config/resets] }] }\n'
+  const lab = steppedLab('disks', () => ({ nodes: 1, iso: isoOf('a'), install, more }))
   const run = (script: string) => shell(lab, 'm1', script)
   const deviceOfVolumes = () => run(`findmnt -no SOURCE ${volumes}`)
 
@@ -110,7 +111,7 @@ describe.skipIf(isSkipped)(`data disks${skipNote}`, () => {
     await (
       await powerOn(lab, 'large', 'small')
     )(/"archive": \S+ is mounted/)
-    expect(await run(`ls ${volumes}; cat /srv/archive/text`)).toBe(`${planted}\n`)
+    expect(await run(`ls ${volumes}; cat /srv/archive/text /config/resets`)).toBe(`${planted}\nreset\n`)
   })
 
   it('stop k3s when one is disconnected', async () => {

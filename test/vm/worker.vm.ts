@@ -1,7 +1,7 @@
 // Proves what a rehearsal cannot: pods and volumes on the image's own kernel, with cgroup v2 and the initrd's mounts. An
 // emulated machine installs from the ISO, and joins a rehearsal's server as a worker. Emulated, a server is too slow.
 import assert from 'node:assert/strict'
-import { appendFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import { address4Of, gateway } from '../../src/lab/addresses.ts'
@@ -31,8 +31,17 @@ const kubectl = (words: string): Promise<string> => owner.on('h1', `kubectl -n l
 const registryPort = 5_000
 const registryHost = `${gateway.address4}:${registryPort}`
 
-/** Below `muster:`. The emulated machine takes an address of the rehearsal's network. */
-const settings = `${patience}  k3s: { evict_after: 30m }
+/** The site begins as a file with Kairos' keys. The emulated machine takes an address of the rehearsal's network. */
+const kairosFile = `#cloud-config
+k3s: { enable: true }
+install:
+  grub_options: { extra_cmdline: mitigations=off }
+  extra-dirs-rootfs: [/data]
+  extra-partitions: [{ name: spare, size: 64, fs: ext3 }]
+stages:
+  provider-kairos.bootstrap.after.k3s-ready: [{ commands: [touch /data/k3s-was-ready] }]
+muster:
+${patience}  k3s: { evict_after: 30m }
 write_files:
   - path: /etc/systemd/network/10-emulated.network
     content: |
@@ -86,6 +95,9 @@ it.skipIf(isSkipped)(`an emulated worker keeps every row of its pod${skipNote}`,
       muster(`volume move ledger/rows --yes --to ${await onWorker('uname -n')}`),
     )
     await step('a backup', '1.0.0', () => muster('volume backup ledger/rows'))
+    expect
+      .soft(await onWorker('cat /proc/cmdline; blkid; ls /data'))
+      .toMatch(/mitigations=off[^]*TYPE="ext3"[^]*k3s-was-ready/)
     await step('an OS upgrade from Kubernetes', '1.1.0', () => choose('1.1.0'))
     await step('a failed upgrade', '1.1.0', () => expect(rollOut('1.2.0')).rejects.toThrow(/halted/i))
     expect(vms.console('m1')).toContain('the image cannot be mounted')
@@ -102,8 +114,10 @@ async function startServer(): Promise<void> {
   await addUpstream(tree, k3s.command, k3s.kubernetes)
   for (const version of ['1.0.0', '1.1.0']) await owner.buildBase(version, '--tree tree')
   await owner.buildBase('1.2.0', '--tree tree --kernel-arguments module_blacklist=squashfs')
-  await owner.run('muster init shop --machines 1 --ssh-key id.pub --erase ask --base 1.0.0/muster.base')
-  appendFileSync(join(owner.home, 'shop/site.yaml'), settings)
+  writeFileSync(join(owner.home, 'kairos.yaml'), kairosFile)
+  await owner.run(
+    'muster init shop --from kairos.yaml --machines 1 --ssh-key id.pub --erase ask --base 1.0.0/muster.base',
+  )
   writeLedger(join(owner.home, 'shop/ledger'), '1.0.0')
   await owner.run(`cd shop
     muster app build ledger
