@@ -67,7 +67,9 @@ export function blockerOf(
     checkImage({ ...found, release: found.image }, progress, without)
     return undefined
   } catch (error) {
-    return refusalOf(error)
+    const { reason, message } = refusalOf(error)
+    // The caller has its own first half of the sentence.
+    return { reason, message: message.replace(/^[^:]*: /, '') }
   }
 }
 
