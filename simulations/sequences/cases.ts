@@ -38,6 +38,13 @@ const noFlags = { hasWindow: false, isWorkerExcluded: false }
 /** Sequences that once went wrong, each named for its fault, and those of the manual. */
 export const cases: readonly Sequence[] = [
   fixed(
+    'abandoned-upload-blocks',
+    { nodes: 2 },
+    { run: 'upgrade', choices: { ...noFlags, hasWindow: true } },
+    { run: 'upgrade', cut, choices: noFlags },
+    { run: 'rollout resume', choices: { window: 'always' } },
+  ),
+  fixed(
     'reverted-image-boots',
     { nodes: 1 },
     ...['to no image', 'during a power cut'].flatMap((revert): Step[] => [

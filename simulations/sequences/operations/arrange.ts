@@ -13,6 +13,7 @@ muster:
   token: ${token}${voucher && `\n  voucher: ${voucher}`}
   backup: { directory: /mnt/share }
   timers: { probe_interval: 2s, dead_after: 12s, promote_after: 1s, boot_grace: 5s }
+install: { bind_mounts: [/mnt/share] }
 write_files:
   - path: /var/lib/rancher/k3s/server/manifests/shop.yaml
     content: '{ apiVersion: v1, kind: ConfigMap, metadata: { name: edition-0, namespace: default } }'

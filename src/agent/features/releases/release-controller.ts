@@ -141,13 +141,15 @@ export class ReleaseController implements MachineSystem, Controller {
       this.#podFailure = this.#init.pods?.watch()
       this.#status = undefined
       this.#attempts = this.#retryAt = this.#failedRestarts = this.#backoffUntil = 0
-      if (this.#heldUntil !== Number.POSITIVE_INFINITY) this.#heldUntil = 0
       this.#preparing.abort()
     }
+    // After another request, the client of an upload sends none.
+    const isNew = !isSame || before.serial !== intent.serial
+    if (isNew && this.#heldUntil !== Number.POSITIVE_INFINITY) this.#heldUntil = 0
     this.#sendReport()
     const hasOtherSources = this.#downloadError !== '' && !sameData(before?.sources, intent.sources)
     if (hasOtherSources) this.#retryAt = 0
-    if (!isSame || hasOtherSources || before.turn !== intent.turn) this.wakeup.wake()
+    if (isNew || hasOtherSources || before.turn !== intent.turn) this.wakeup.wake()
   }
 
   /**
@@ -226,6 +228,8 @@ export class ReleaseController implements MachineSystem, Controller {
   async #prepare(releases: Releases, pass: Pass): Promise<number> {
     const { installations, time, logger } = this.#init
     const waitMs = Math.max(this.#retryAt, this.#heldUntil) - time.now()
+    if (waitMs > 0 && this.#status?.state === 'ready')
+      this.#setStatus({ state: 'getting', detail: 'an upload has replaced it' })
     if (waitMs > 0) return Math.min(waitMs, pollIntervalMs.getting)
     const { signal } = (this.#preparing = new AbortController())
     // A node that failed to download keeps reporting the failure until it makes progress.

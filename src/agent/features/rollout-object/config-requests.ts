@@ -104,9 +104,7 @@ export class ConfigRequests {
 }
 
 /** Undefined, or an error, unless the request names exactly the text beside it. */
-function parse(
-  plain: Uint8Array,
-):
+function parse(plain: Uint8Array):
   | {
       readonly signed: SignedStatement
       readonly request: RolloutStatement
