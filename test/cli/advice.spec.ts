@@ -36,7 +36,7 @@ function flawOf(call: string): string | undefined {
     if (found === undefined) return undefined
     const flags = [...spellingsOf(found.command)].flatMap(([name, { short }]) => [`--${name}`, `-${short}`])
     const end = found.rest.indexOf('--')
-    const given = found.rest.slice(0, end < 0 ? undefined : end).filter((word) => word.startsWith('-'))
+    const given = found.rest.slice(0, end < 0 ? undefined : end).filter((word) => /^-./.test(word))
     const unknown = given.find((word) => !flags.includes(word.split('=')[0]!))
     return unknown === undefined ? undefined : `has no ${unknown}`
   } catch (error) {
