@@ -1,4 +1,3 @@
-import { seeded } from './generate.ts'
 import type { keySections, OperationName } from './operations/names.ts'
 import type { Overlap, Sequence, Step } from './sequence.ts'
 
@@ -255,6 +254,28 @@ export const cases: readonly Sequence[] = [
     run: 'restore, on new machines',
     choices: { machines: 1, isOneMissing: false },
   }),
-  { ...seeded(52_900_551), name: '--case remove-on-a-node-that-has-just-joined' },
-  { ...seeded(52_901_122), name: '--case backup-of-a-server-from-a-network-boot' },
+  {
+    name: '--case remove-on-a-node-that-has-just-joined',
+    seed: 52_900_551,
+    nodes: 1,
+    hasVoucher: true,
+    steps: [
+      { run: 'server is replaced' },
+      { run: 'rollout pause', cut: { of: 'requests', at: 1 }, losesPower: true },
+      { run: 'remove', cut: { of: 'requests', at: 12 } },
+    ],
+    hasFolder: false,
+  },
+  {
+    name: '--case backup-of-a-server-from-a-network-boot',
+    seed: 52_901_122,
+    nodes: 2,
+    hasVoucher: false,
+    steps: [
+      { run: 'netboot open', cut: { of: 'writes', at: 1 } },
+      { run: 'restore, on new machines', cut: { of: 'requests', at: 13 }, isRepeated: true },
+      { run: 'netboot close' },
+    ],
+    hasFolder: false,
+  },
 ]
