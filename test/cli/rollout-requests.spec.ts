@@ -47,6 +47,18 @@ it('does not give a failed image to the next node by a delegation', async () => 
   ])
 })
 
+it('drops a failed image from a delegation, and keeps the configuration that works', async () => {
+  const config = { ...release, id: 'c1'.repeat(32), version: 'noon' }
+  const system = { ...machine('h1').system!, configId: 'c1'.repeat(8) }
+  site.change({
+    ...halted,
+    config,
+    items: [machine('h1', { progress: 'refused', system }), machine('h2', { progress: 'ready' })],
+  })
+  await rollout(delegate)
+  expect(site.orders).toMatchObject([{ image: null, config }])
+})
+
 it('restarts once when it is repeated, and excludes a node only from that restart', async () => {
   for (const _ of [1, 2]) expect(await rollout('restart --without h5 --no-wait')).toMatchObject({ code: 0 })
   const nodes = ['h1', 'h2', 'h3', 'h4'].map((name) => machine(name).nodeId)

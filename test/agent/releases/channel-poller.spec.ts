@@ -30,6 +30,7 @@ class Rig {
   rollout: Rollout = { ...rolloutOf({}), image: imageOf('1'), channel, since: 7 }
   items: readonly RolloutItem[] = [machine('h1'), machine('h2')]
   isPoller = true
+  isCutOff = false
   /** What the tag points to. */
   tagged: Partial<PublishedImage> | Error = { image: imageOf('2') }
   reference = ''
@@ -38,6 +39,7 @@ class Rig {
   report: ChannelReport = {}
   readonly poller = new ChannelPoller({
     situation: () => this,
+    isCutOff: () => this.isCutOff,
     progress: () => ({ serial: 1, applied: 1, items: this.items }) as RolloutResource,
     open: async (reference) => this.#open(reference),
     report: (report) => (this.report = report),
@@ -127,6 +129,15 @@ describe('the poller', () => {
     }
     const rig = await Object.assign(new Rig(), { choice: { id: 'c', resolved } }).start()
     expect(rig.reference).toBe(channel.reference + imageSetSuffix)
+  })
+
+  it('withdraws its offer, and has the next node poll, while it cannot read the Rollout object', async () => {
+    const rig = await new Rig().start()
+    rig.isCutOff = true
+    await rig.time.pass(5_000)
+    expect(rig.report).toEqual({
+      shown: { isReached: false, message: expect.stringContaining('cannot read') },
+    })
   })
 
   it('reports a registry that it cannot reach, and recovers', async () => {

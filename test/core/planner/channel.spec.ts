@@ -5,7 +5,7 @@ import type { ShownChannel, SignedRelease } from '../../../src/core/model/channe
 import { announce, levelMax } from '../../../src/core/model/level.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
 import type { Release, Rollout, RolloutSettings } from '../../../src/core/model/rollout.ts'
-import { rolloutOf, writeShown } from '../../../src/core/model/rollout.ts'
+import { rolloutOf, withStickImage, writeShown } from '../../../src/core/model/rollout.ts'
 import { refuseRequest } from '../../../src/core/node/signed-requests.ts'
 import { pollersOf } from '../../../src/core/planner/channel.ts'
 import { childPlan } from '../../../src/core/planner/draft.ts'
@@ -205,4 +205,11 @@ it.each<Partial<RolloutSettings>>([
   expect(refuseRequest(statement!, older.newest, undefined as never)).toMatchObject({
     reason: 'OlderMachines',
   })
+})
+
+it("a stick's image ends a delegation, which would hold it, but not a channel", () => {
+  const left = [{ ...channel, isDelegated: true }, channel].map(
+    (one) => withStickImage({ ...rolloutOf({}), channel: one }, imageOf('6')).channel,
+  )
+  expect(left).toEqual([undefined, channel])
 })

@@ -6,7 +6,7 @@ import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
 import { planHash } from '../../../src/core/model/plan-hash.ts'
 import type { ReleaseState, Rollout, RolloutSettings } from '../../../src/core/model/rollout.ts'
-import { rolloutOf, writeCheck, writeShown } from '../../../src/core/model/rollout.ts'
+import { rolloutOf, writeCheck, writeShown, writeSystem } from '../../../src/core/model/rollout.ts'
 import { defaultSpec } from '../../../src/core/model/spec.ts'
 import { childPlan } from '../../../src/core/planner/draft.ts'
 import { judge } from '../../../src/core/planner/judge.ts'
@@ -172,6 +172,21 @@ describe('leases', () => {
       site.settle()
       expect(site.turns).toHaveLength(isPassed ? 1 : 0)
     }
+  })
+
+  it.each([
+    [image.version, 1],
+    ['0.2.0', 0],
+  ])("for a worker's restart, with an offline server on image %s: %i", (version, leases) => {
+    const site = new UpgradedSite(4)
+    const [off, ...others] = site.servers() as [NodeId, ...NodeId[]]
+    const specKeys = { image: writeSystem({ version, imageId: image.id, configId: '', roomBytes: 1 }) }
+    site.set(off, { liveness: 'dead', since: site.now, specKeys })
+    site.orderRollout({ restart: { at: 'noon', imageId: image.id, nodes: site.workers } })
+    for (const id of others) site.show(id, 'done')
+    site.show(site.workers[0]!, 'ready')
+    site.settle()
+    expect(site.turns).toHaveLength(leases)
   })
 
   it('name who cannot have the release when all others run it', () => {

@@ -1,0 +1,87 @@
+// Proves what the Rollout object says when several things are wrong at once, and what a node does while it cannot read it.
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { RolloutApi } from '../../../simulations/sequences/site/rollout-api.ts'
+import { type Choice, choiceOf } from '../../../src/agent/features/rollout-object/choice.ts'
+import { type StatusInput, statusOf } from '../../../src/agent/features/rollout-object/status.ts'
+import { RolloutWatch } from '../../../src/agent/features/rollout-object/watch.ts'
+import type { RolloutResource } from '../../../src/api/resources.ts'
+import { rolloutOf, writeSystem } from '../../../src/core/model/rollout.ts'
+import { scratchDirectory } from '../../../src/system/disposable.ts'
+import { machine, release } from '../../cli/fake-site.ts'
+import { contextWith } from '../../support/controllers.ts'
+import { VirtualTime } from '../../support/virtual-time.ts'
+
+const channel = { reference: 'oci:a.example/os', key: '', intervalSeconds: 30, after: '', isDelegated: true }
+
+describe('the status', () => {
+  const shown = (rollout: Partial<RolloutResource>, more: Partial<StatusInput> = {}) =>
+    statusOf({
+      object: { metadata: { generation: 2 } },
+      asked: { spec: {} },
+      rollout: {
+        ...rolloutOf({}),
+        applied: 0,
+        channel,
+        image: release,
+        items: [],
+        ...rollout,
+      } as RolloutResource,
+      config: null,
+      now: 'noon',
+      scrub: String,
+      ...more,
+    })
+
+  it.each([
+    ['Halted', 'RequestStale', 'Halted'],
+    ['Done', 'RequestStale', 'RequestStale'],
+    ['Halted', 'Pending', 'Pending'],
+  ])('of a rollout that is %s, with a Secret that is %s, is %s', (reason, secret, wanted) => {
+    const { conditions } = shown({ reason }, { config: { reason: secret, message: '' } })
+    expect(conditions).toMatchObject([{ reason: wanted }, { reason: wanted }])
+  })
+
+  it('pins a tag only once its image is accepted', () => {
+    const asked = { spec: { image: 'a.example/os:2' } }
+    const found = { of: (choiceOf(asked, channel) as Choice).id, digest: 'sha256:2', imageId: '2' }
+    const pinned = (reason: string) =>
+      shown({ poller: { name: 'h1', message: '', choice: { ...found, reason } } }, { asked }).resolved?.digest
+    expect(['VersionSkew', 'Accepted'].map(pinned)).toEqual([undefined, 'sha256:2'])
+  })
+
+  it('does not change with the output of a check that keeps failing', () => {
+    expect(shown({ reason: 'CheckFails', message: 'lag 4 s' })).toEqual(
+      shown({ reason: 'CheckFails', message: 'lag 5 s' }),
+    )
+  })
+})
+
+it('a node without the API stops polling for the others, and keeps its hold over a reboot', async () => {
+  using root = scratchDirectory(join(tmpdir(), 'muster-holds-'))
+  const [rollouts, time, { nodeId, system }] = [new RolloutApi(), new VirtualTime(), machine('h1')]
+  const body = { assignments: [{ nodeId, name: 'h1' }], rollout: { ...rolloutOf({}), channel } }
+  const members = [{ liveness: 'alive', record: { nodeId, specKeys: { image: writeSystem(system!) } } }]
+  const context = contextWith({
+    root: root.path,
+    time,
+    config: { stateDirectory: '', k3s: { enabled: true } },
+    kubernetes: { rollouts },
+    glance: () => ({ chain: { newest: { plan: { body } } }, membership: { self: nodeId, members } }),
+  })
+  rollouts.apply({})
+  rollouts.holds.set('h1', 'stocktaking')
+  await (await RolloutWatch.open(context)).reconcile()
+
+  const watch = await RolloutWatch.open(context)
+  const cutOff: boolean[] = []
+  for (const isDown of [true, true, true, false]) {
+    rollouts.isDown = isDown
+    await watch.reconcile()
+    expect(watch.hold()).toContain('stocktaking')
+    cutOff.push(watch.isCutOff)
+    await time.pass(20_000)
+  }
+  expect(cutOff).toEqual([false, false, true, false])
+})
