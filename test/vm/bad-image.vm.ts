@@ -1,5 +1,6 @@
 // Proves on real firmware, loader and kernel that a bad image costs a machine only three tries: it returns to the good
-// one by itself, says why, and never accepts the bad one again. (life.vm.ts tests an image whose first program exits.)
+// one by itself, says why, and never accepts the bad one again. life.vm.ts has an image whose first program exits, and
+// from-debian-12.vm.ts one whose k3s does.
 import { expect, it } from 'vitest'
 import type { HealthBaseline } from '../../src/os/model/records.ts'
 import { timeFactor } from '../support/time-factor.ts'
@@ -41,13 +42,6 @@ const badImages: readonly BadImage[] = [
     baseline: { ...wellBefore, peers: '12D3KooWsomebody' },
     sign: /this boot is not good: network: none of the 1 known peers is connected/g,
     reason: 'none of the 1 known peers is connected',
-  },
-  {
-    name: 'no-k3s',
-    what: 'whose k3s ends at once',
-    baseline: { ...wellBefore, k3sReady: true },
-    sign: /this boot is not good: k3s: k3s was ready before but is not ready yet/g,
-    reason: 'k3s was ready before but is not ready yet',
   },
 ]
 

@@ -56,6 +56,7 @@ it.skipIf(iso === undefined)(
           return slots !== undefined && runningVersion(slots) === '0.2.0' ? true : undefined
         })
         expect(lab.console('m1')).toContain('Debian GNU/Linux 13')
+        expect(lab.console('m1').match(/this boot is not good: k3s: k3s was ready before/g)).toHaveLength(3)
         expect(await describe(lab)).toEqual(before)
 
         expect(await upgrade(lab, 'm1', 'a')).toMatchObject({ code: 0 })
