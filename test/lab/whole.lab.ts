@@ -104,11 +104,10 @@ scenario('an orderly reboot, which lets the pod end and keeps only what persists
   const { lab } = owner
   const host = await ledgerHost()
   const stops = async (): Promise<number> => Number(await answerTo(lab, '/cgi-bin/stops', /^\d+\n$/))
-  const system = (): number | undefined => systemdOf(hostOf(lab.state, host))?.pid
-  const [stopsBefore, systemBefore] = [await stops(), system()]
+  const [stopsBefore, systemBefore] = [await stops(), systemOf(host)]
   await whileWriting(lab, async () => {
     await owner.on(host, 'touch /var/lib/mark /var/lib/rancher/mark; systemctl reboot')
-    await expect.poll(() => system() ?? systemBefore, patience).not.toBe(systemBefore)
+    await expect.poll(() => systemOf(host) ?? systemBefore, patience).not.toBe(systemBefore)
   })
   expect(await stops()).toBeGreaterThan(stopsBefore)
   expect(await owner.on(host, 'find /var/lib -maxdepth 2 -name mark')).toBe('/var/lib/rancher/mark')
@@ -124,6 +123,36 @@ scenario('a power cut of the whole site, just after the pod has started', async 
     await owner.run(`muster lab start --name ${owner.name} ${hosts.join(' ')}`)
   })
 })
+
+if (isExhaustive) {
+  scenario('a configuration through Git', async () => {
+    const request = await owner.on(
+      'laptop',
+      `echo 'write_files: [{ path: /etc/edition, content: second }]' >>site.yaml
+      muster config apply --export config/request.yaml >&2; cat config/request.yaml`,
+    )
+    const applied = await owner.lab.exec('h1', ['kubectl', 'apply', '--server-side', '-f', '-'], request)
+    expect(applied).toMatchObject({ code: 0 })
+    await whileWriting(owner.lab, () => objectShows(/Succeeded .* configuration/))
+    for (const host of hosts) expect(await owner.on(host, 'cat /etc/edition')).toBe('second')
+  })
+
+  scenario('a restart, which an annotation holds on one node', async () => {
+    const before = hosts.map(systemOf)
+    const rebooted = (): readonly string[] => hosts.filter((host, at) => systemOf(host) !== before[at])
+    const annotate = `kubectl annotate node ${await nodeNameOf('h2')} muster/hold`
+    await whileWriting(owner.lab, async () => {
+      await owner.on('h1', `${annotate}=stocktaking`)
+      await muster(`rollout restart --without ${await nodeNameOf('h1')} --no-wait`)
+      await objectShows(/ 3 +2 +Unknown +Held /)
+      expect(await muster('why')).toContain('(stocktaking)')
+      expect(rebooted()).toEqual(['h3'])
+      await owner.on('h1', `${annotate}-`)
+      await objectShows(/The restart is complete/)
+    })
+    expect(rebooted()).toEqual(['h2', 'h3'])
+  })
+}
 
 // Without KVM, `muster image test` never gets to these steps.
 if (isExhaustive)
@@ -169,6 +198,16 @@ async function failuresOn(host: string): Promise<readonly string[]> {
 
 function muster(words: string): Promise<string> {
   return owner.on('laptop', `muster ${words}`)
+}
+
+/** Changes at every boot. */
+function systemOf(host: string): number | undefined {
+  return systemdOf(hostOf(owner.lab.state, host))?.pid
+}
+
+async function objectShows(pattern: RegExp): Promise<void> {
+  const row = (): Promise<string> => owner.on('h1', 'kubectl get osrollout --request-timeout 10s')
+  await expect.poll(row, { ...patience, interval: 5_000 }).toMatch(pattern)
 }
 
 function versions(): Promise<readonly string[]> {
