@@ -59,6 +59,16 @@ it('drops a failed image from a delegation, and keeps the configuration that wor
   expect(site.orders).toMatchObject([{ image: null, config }])
 })
 
+it.each([
+  ['done', false],
+  ['off', true],
+] as const)('a delegation after a restart whose last node is %s keeps it: %s', async (progress, isKept) => {
+  const items = [machine('h1'), machine('h2', { progress })]
+  site.change({ state: 'done', items, restart: { at: 'noon', imageId: '', nodes: [machine('h2').nodeId] } })
+  await rollout(delegate)
+  expect('restart' in site.orders[0]!).toBe(isKept)
+})
+
 it('restarts once when it is repeated, and excludes a node only from that restart', async () => {
   for (const _ of [1, 2]) expect(await rollout('restart --without h5 --no-wait')).toMatchObject({ code: 0 })
   const nodes = ['h1', 'h2', 'h3', 'h4'].map((name) => machine(name).nodeId)

@@ -1,6 +1,7 @@
 import { createPublicKey } from 'node:crypto'
 import type { RolloutResource } from '../../api/resources.ts'
 import { orElse } from '../../core/model/or-else.ts'
+import { restartOf } from '../../core/model/rollout.ts'
 import { targetText } from '../../core/status/rollout-machine.ts'
 import { MusterError, usage } from '../../errors/index.ts'
 import { parseReference } from '../../os/registry/reference.ts'
@@ -20,6 +21,8 @@ import {
 
 /** How soon an image that could not be opened is tried again: its build may still be pushing it. */
 const intervalSeconds = 30
+
+const settled: ReadonlySet<string> = new Set(['done', 'foreign', 'left-out'])
 
 /** An unfinished rollout goes on, and settings that are not given keep their values. Throws ERR_USAGE, ERR_ROLLOUT_LEVEL. */
 export async function delegateRollout(
@@ -41,9 +44,13 @@ export async function delegateRollout(
   const after =
     (image !== null && current.channel ? undefined : current.image?.version) ?? current.channel?.after ?? ''
   const channel = { reference, key, intervalSeconds, after, isDelegated: true }
+  // A restart that is over would seem to begin again.
+  const isOver =
+    current.serial === current.applied && current.items.every(({ progress }) => settled.has(progress))
+  const restart = isOver ? undefined : restartOf(current)
   return awaitApplied(
     session,
-    await submitRollout(session, operatorKey, current, { image, config, pace, without, channel }),
+    await submitRollout(session, operatorKey, current, { image, config, restart, pace, without, channel }),
   )
 }
 
