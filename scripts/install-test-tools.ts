@@ -4,6 +4,7 @@ import {
   longTestPackages,
   provideHelm,
   provideMinio,
+  provideNtfy,
   providePackages,
   provideRestic,
   testPackages,
@@ -12,5 +13,6 @@ import {
 await providePackages({ ...testPackages, ...(process.argv.includes('--long') ? longTestPackages : {}) })
 await provideHelm()
 await provideMinio()
+await provideNtfy()
 await provideRestic()
 await providePodTools(console.log)

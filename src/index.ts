@@ -11,6 +11,7 @@
 export type { AgentOptions } from './agent/options.ts'
 export { runAgent } from './agent/main.ts'
 export { AgentError } from './api/call.ts'
+export type * from './api/alert-resources.ts'
 export type * from './api/app-resources.ts'
 export type * from './api/netboot-resources.ts'
 export type * from './api/resources.ts'

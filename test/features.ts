@@ -13,6 +13,7 @@ export const features: Readonly<Record<string, Step>> = {
   'rehearsals, and an application on the real OS': lab('whole', 'the ISO comes up serving'),
   'volumes on the real OS': lab('whole', 'a backup and its restore'),
   'graceful shutdown': lab('whole', 'an orderly reboot'),
+  alerts: ['test/agent/alerts/receivers.system.ts', 'Alertmanager notifies once'],
   packages: lab('installation', 'as a Debian package'),
   secrets: lab('secrets', 'no secret is in the bundle'),
   outsiders: lab('outsiders', 'a banned server reaches nothing'),

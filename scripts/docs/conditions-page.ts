@@ -1,3 +1,10 @@
+import {
+  nodeUnreachable,
+  rolloutStalled,
+  type Rule,
+  rules,
+  stalls,
+} from '../../src/agent/features/alerts/rules.ts'
 import { type ConditionCase, conditionCatalogue } from '../../src/core/model/condition-catalogue.ts'
 
 interface Entry {
@@ -31,9 +38,33 @@ export function conditionsPage(): string {
       ...cases.map(row),
       '',
     ]),
+    ...alertsSection(),
   ].join('\n')
 }
 
 function row({ status, reasons, cause, action = '' }: ConditionCase): string {
-  return `| ${status} | ${reasons.map((reason) => `\`${reason}\``).join(', ')} | ${cause} | ${action} |`
+  return `| ${status} | ${asCode(reasons)} | ${cause} | ${action} |`
+}
+
+function alertsSection(): readonly string[] {
+  const line = ({ name, severity }: Rule, cause: string): string => `| \`${name}\` | ${severity} | ${cause} |`
+  return [
+    '## Alerts',
+    '',
+    'With [`muster.alerts`](../guides/alerts.md), these are sent:',
+    '',
+    '| alert | severity | when |',
+    '|---|---|---|',
+    line(nodeUnreachable, 'A node of the plan does not respond'),
+    ...Object.entries<Rule | null>(rules).flatMap(([type, rule]) => {
+      const except = rule?.except ? `, except for ${asCode(rule.except)}` : ''
+      return rule ? line(rule, `[${type}](#${type.toLowerCase()}) is false${except}`) : []
+    }),
+    line(rolloutStalled, `[RolledOut](#rolledout) has one of the reasons ${asCode(stalls)}`),
+    '',
+  ]
+}
+
+function asCode(words: readonly string[]): string {
+  return words.map((word) => `\`${word}\``).join(', ')
 }

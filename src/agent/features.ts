@@ -1,5 +1,6 @@
 import type { Backups, MachineSystem } from '../core/ports.ts'
 import type { Handlers } from './api/server.ts'
+import { alertsFeature } from './features/alerts/index.ts'
 import { appsFeature } from './features/apps/index.ts'
 import { backupsFeature } from './features/backups/index.ts'
 import { clockFeature } from './features/clock/index.ts'
@@ -75,6 +76,7 @@ export async function createFeatures(context: Context): Promise<Features> {
   board.report('leave', () => nodes.own.operations)
   board.report('app', apps.operations)
   board.report('volume', volumes.operations)
+  const site = siteFeature(context, events, encryption, apps.items)
   const features = assemble([
     clock,
     apiAddress,
@@ -95,7 +97,8 @@ export async function createFeatures(context: Context): Promise<Features> {
     nodeStatusFeature(context, events, isServing),
     config.k3s.enabled &&
       rolloutObjectFeature(context, { watch: holds, events, isServing, system: releases.system }),
-    siteFeature(context, events, encryption, apps.items),
+    site,
+    await alertsFeature(context, site.observer),
     clusterFeature(context, events),
     statusFeature(context, events, apiAddress),
     config.metrics &&

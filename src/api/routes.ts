@@ -1,3 +1,4 @@
+import type { AlertList, AlertTest } from './alert-resources.ts'
 import type { AppDiff, AppList, AppRequestBody, AppUpload } from './app-resources.ts'
 import type { NetbootRequest, NetbootResource } from './netboot-resources.ts'
 import type {
@@ -182,6 +183,10 @@ export interface Routes {
   'POST /v1/start': Call<SignedRequestResource, StartRequest>
   /** Releases this node from quarantine. Only for a token without an operator key. */
   'POST /v1/identity/keep': Call<SignedRequestResource>
+  /** The site's alerts, and whether they were delivered. */
+  'GET /v1/alerts': Call<AlertList>
+  /** Sends a test alert and a heartbeat from this node. */
+  'POST /v1/alerts/test': Call<AlertTest>
   /** This node's window for network boot, and the machines that have asked. */
   'GET /v1/netboot': Call<NetbootResource>
   /** Lets this node boot new machines over the network. It replaces an open window. */

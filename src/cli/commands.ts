@@ -2,6 +2,7 @@ import type { Command } from './command.ts'
 import { accessCommands } from './commands/access.ts'
 import { aboutCommands } from './commands/about.ts'
 import { agentCommand } from './commands/agent.ts'
+import { alertCommands } from './commands/alerts.ts'
 import { appCommands } from './commands/apps.ts'
 import { backupCommands } from './commands/backup.ts'
 import { machineCommands } from './commands/machine.ts'
@@ -74,6 +75,7 @@ export const sections: readonly Section[] = [
     ...statusCommands,
     dashboardCommand,
     ...observingCommands,
+    ...alertCommands,
     ...getCommands,
     netcheckCommand,
     waitCommand,

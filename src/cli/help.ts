@@ -19,6 +19,7 @@ Inspect the cluster:
   get, netcheck List nodes, peers, conditions, addresses or the plan; check NAT
   plan, role    Show which node has which role, and why
   events, wait  Show what has happened; wait until this node reaches a state
+  alerts        List the site's alerts, or send one as a test
   kubeconfig    Print the admin kubeconfig
 
 Change the cluster:

@@ -10,6 +10,8 @@ export interface Question {
   readonly usual: string
   /** A script that leaves out the flag gets the default. */
   readonly isOptional?: boolean
+  /** It is asked only after another question, so a command line with all other answers never prompts. */
+  readonly isFollowUp?: boolean
 }
 
 /** Prompts for values that were not given as flags. */
@@ -24,9 +26,10 @@ export function askerOf({ command, flags, terminal, signal }: Invocation): Asker
   let lines: ReturnType<typeof createInterface> | undefined
   let answers: AsyncIterator<string, undefined> | undefined
   return {
-    async ask({ flag, question, usual, isOptional }: Question): Promise<string> {
+    async ask({ flag, question, usual, isOptional, isFollowUp }: Question): Promise<string> {
       const given = flags.text(flag)
       if (given !== undefined) return given
+      if (isFollowUp === true && lines === undefined) return usual
       if (stdin.isTTY !== true && isOptional === true) return usual
       if (stdin.isTTY !== true) throw usage(`cannot prompt without a terminal: pass --${flag}`)
       lines ??= createInterface({ input: stdin, terminal: false, signal })

@@ -1,4 +1,5 @@
 import type { AppDiff, AppItem, AppList } from '../api/app-resources.ts'
+import type { AlertList, AlertTest } from '../api/alert-resources.ts'
 import type { NetbootResource } from '../api/netboot-resources.ts'
 import type {
   AccessResource,
@@ -562,6 +563,20 @@ export class MusterClient {
   async discardVolume(claim: string, options: DiscardOptions = {}): Promise<readonly VolumeItem[]> {
     const { discardVolume } = await import('./volume-data.ts')
     return discardVolume(this.#session(options), claim, options.node, options.acceptLoss)
+  }
+
+  // Alerts
+
+  /** The site's alerts, and whether they were delivered. Throws ERR_ALERTS_OFF. */
+  async alerts(options?: RequestOptions): Promise<AlertList> {
+    const { listAlerts } = await import('./alerts.ts')
+    return listAlerts(this.#session(options))
+  }
+
+  /** Has the node send a test alert and a heartbeat. Throws ERR_ALERTS_OFF. */
+  async testAlerts(options?: RequestOptions): Promise<AlertTest> {
+    const { testAlerts } = await import('./alerts.ts')
+    return testAlerts(this.#session(options))
   }
 
   // Network boot

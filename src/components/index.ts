@@ -120,6 +120,8 @@ export interface Components {
   readonly appExchange: SiteExchange
   readonly appPorts: () => Promise<AppPorts>
   readonly site: SiteExchange
+  /** The machine's proxy variables. */
+  readonly proxyEnvironment: Environment
   readonly recoveryKeys: SiteExchange
   readonly volumeExchange: SiteExchange
   /** Undefined: restic is not installed. */
@@ -360,6 +362,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       appExchange: network.apps,
       appPorts: async () => (await import('./apps.ts')).createAppPorts(init, proxyEnvironment(config)),
       site: network.site,
+      proxyEnvironment: proxyEnvironment(config),
       recoveryKeys: network.recoveryKeys,
       volumeExchange: network.volumes,
       guardReset: existsSync(join(root, machineMarks.boot))

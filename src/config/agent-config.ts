@@ -3,6 +3,7 @@ import type { NodeRole } from '../core/model/plan.ts'
 import type { RelayAddress } from '../core/model/relay.ts'
 import type { BootstrapSetting, ClusterSpec } from '../core/model/spec.ts'
 import type { ApiAddressConfig } from './api-address.ts'
+import type { AlertsConfig } from './alerts.ts'
 import type { BackupConfig, VolumeSettings } from './backup.ts'
 import type { LogLevel } from './defaults.ts'
 import type { MetricsConfig } from './metrics.ts'
@@ -60,6 +61,8 @@ export interface AgentConfig {
   /** Left out: no off-site copies. */
   readonly backup?: BackupConfig
   readonly volumes?: VolumeSettings
+  /** Left out: this node sends no alerts. */
+  readonly alerts?: AlertsConfig
   /** Left out: no metrics are served. */
   readonly metrics?: MetricsConfig
   /** Whether the agent may set the clock. Left out: only on a muster image. */

@@ -8,6 +8,7 @@ import { specCodec } from '../core/model/wire.ts'
 import type { AgentConfig, DiscoveryConfig } from './agent-config.ts'
 import { checkApiAddress, readApiAddress } from './api-address.ts'
 import { readApiFrom, readRoutedFrom } from './api-from.ts'
+import { readAlerts } from './alerts.ts'
 import { readBackup, readVolumes } from './backup.ts'
 import { readBootstrap } from './bootstrap.ts'
 import { defaults } from './defaults.ts'
@@ -103,6 +104,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     },
     ...readBackup(own.backup, statements),
     ...readVolumes(own.volumes),
+    ...readAlerts(own.alerts, statements),
     ...readMetrics(own, statements),
     ...(own.set_clock === undefined ? {} : { setClock: own.set_clock }),
     stateDirectory: readFixedPath('state_directory', own, statements, reader),

@@ -184,6 +184,10 @@ export function hideSecrets(value: Located, report: Pick<Report, 'hide'>): void 
   if (value.kind !== 'map') return
   for (const [key, entry] of value.entries) {
     if (isSecretName(key) && entry.value.kind === 'scalar') report.hide(entry.value.text)
+    // A URL under a mistyped key is as secret.
+    if (key === 'alerts')
+      for (const url of JSON.stringify(toPlain(entry.value) ?? '').match(/https?:[^"\\]+/g) ?? [])
+        report.hide(url)
     hideSecrets(entry.value, report)
   }
 }

@@ -3,7 +3,7 @@ import { closest } from './suggest.ts'
 // Hides secrets: excerpts of files with errors, and whole configurations, end up in logs and bug reports.
 
 /** Names of keys, variables and flags whose values are secrets: all that contain one of these words. */
-const secretWord = String.raw`[\w-]*(?:token|voucher|secret|passwd|password|passphrase|credentials?(?![\w-])|authorization(?![\w-])|(?:access|api|auth|client|join|license|preshared|private|setup)[-_]?key|(?<![a-z])(?:psk|pass|pwd|auth)(?![\w-]))[\w-]*`
+const secretWord = String.raw`[\w-]*(?:token|voucher|secret|passwd|password|passphrase|credentials?(?![\w-])|authorization(?![\w-])|(?:access|api|auth|client|join|license|preshared|private|setup)[-_]?key|(?:webhook|heartbeat)[-_]?url|(?<![a-z])(?:psk|pass|pwd|auth)(?![\w-]))[\w-]*`
 
 /** Names that contain such a word although their values are not secret. */
 const harmless = String.raw`(?:[\w-]*[-_]?file|lock_passwd|secrets-encryption|anonymous-auth|authkey_hash)(?![\w-])`

@@ -695,6 +695,16 @@ const catalogue = {
     hint: 'Correct the cause, and apply again. `kubectl -n {namespace} get events` has more.',
     exitCode: 1,
   },
+  ERR_ALERTS_OFF: {
+    message: 'This node sends no alerts.',
+    hint: 'Set `muster.alerts.webhook_url`, and run `muster config apply`. Every node needs muster 0.5.0 for that.',
+    exitCode: 1,
+  },
+  ERR_ALERTS_TEST: {
+    message: '{node} could not call {detail}.',
+    hint: "Check the URL and `format` in `muster.alerts`, and the node's uplink and proxy.",
+    exitCode: 1,
+  },
   ERR_NETBOOT: {
     message: 'Cannot serve network boot: {detail}.',
     hint: '{remedy} See docs/guides/netboot.md.',

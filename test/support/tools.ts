@@ -42,6 +42,7 @@ export const testPackages: Packages = {
   ovmf: '/usr/share/OVMF/OVMF_CODE_4M.fd',
   procps: 'sysctl',
   prometheus: 'prometheus',
+  'prometheus-alertmanager': 'prometheus-alertmanager',
   'qemu-system-x86': 'qemu-system-x86_64',
   'qemu-utils': 'qemu-io',
   sbsigntool: 'sbverify',
@@ -104,6 +105,10 @@ export function provideMinio(): Promise<string> {
 /** Path of restic. It is not in the PATH, so only the labs that ask for it back up their volumes. */
 export function provideRestic(): Promise<string> {
   return fromCondaForge('restic', 'restic', '0.18.1')
+}
+
+export function provideNtfy(): Promise<string> {
+  return fromCondaForge('ntfy', 'ntfy', '2.21.0')
 }
 
 export function provideHelm(): Promise<string> {

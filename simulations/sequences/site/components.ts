@@ -113,6 +113,7 @@ export async function componentsOf(
     identity: { keep: () => store.adoptBirth(birth), abandon: () => store.abandon() },
     network,
     chunks: network,
+    proxyEnvironment: {},
     appExchange: network.apps,
     async appPorts() {
       const ports = appPortsOf(() => machine.appCluster, machine.pinnedImages, machine.path(appPaths.stick))

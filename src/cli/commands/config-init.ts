@@ -61,6 +61,16 @@ export const newSiteFlags: Readonly<Record<string, Flag>> = {
     value: 'IP',
     summary: 'a free address on the LAN, at which kubectl reaches any server',
   },
+  'webhook-url': {
+    type: 'string',
+    value: 'URL',
+    summary: 'where alerts go: ntfy, Slack, Alertmanager or JSON (in a script, none)',
+  },
+  'heartbeat-url': {
+    type: 'string',
+    value: 'URL',
+    summary: 'a URL that expects a call every 5 minutes (in a script, none)',
+  },
   ...relayFlag,
   ...lockFlags,
 }
@@ -100,8 +110,10 @@ async function init(invocation: Invocation): Promise<void> {
   const [path = 'site.yaml'] = words
   refuseExisting(path)
   const keyPath = flags.text('key') ?? ''
-  // Only `muster init` asks about erasing.
-  using asker = askerOf({ ...invocation, flags: flags.with('erase', flags.text('erase') ?? 'ask') })
+  // Only `muster init` asks about these.
+  const unasked = Object.entries({ erase: 'ask', 'webhook-url': 'none', 'heartbeat-url': 'none' })
+  const answered = unasked.reduce((all, [flag, usual]) => all.with(flag, all.text(flag) ?? usual), flags)
+  using asker = askerOf({ ...invocation, flags: answered })
   const { text, operatorKey, method, isEncrypted } = await askForSite(invocation, asker, path)
   // The prompt for a passphrase must have the terminal to itself.
   asker[Symbol.dispose]()
@@ -161,6 +173,7 @@ export async function draftSite(invocation: Invocation, asker: Pick<Asker, 'ask'
   const isAsked = method === 'iso' && (terminal.stdin.isTTY === true || flags.isSet('encrypt'))
   if (!isAsked && flags.text('encrypt') === 'tpm') throw usage('--encrypt tpm needs --with iso')
   const isEncrypted = isAsked && (await answer('encrypt', encryptionQuestion, 'none')) === 'tpm'
+  const alerts = await alertLinesOf(asker)
   const { newNetwork } = await import('../../client/operator.ts')
   const { voucherFor } = await import('../../client/admission.ts')
   const name = flags.text('name') ?? ''
@@ -187,6 +200,7 @@ export async function draftSite(invocation: Invocation, asker: Pick<Asker, 'ask'
     isEncrypted,
     erases,
     apiAddress: flags.text('api-address'),
+    alerts,
   })
   return { text, operatorKey, method, isEncrypted, machines }
 }
@@ -204,6 +218,20 @@ const eraseQuestion = {
 }
 
 const encryptionQuestion = 'Encrypt the disks with the `tpm` (needs Secure Boot and a TPM 2.0), or `none`?'
+
+const alertQuestions = {
+  'webhook-url': 'Which URL gets alerts: of ntfy, Slack, Alertmanager or your own, or `none`?',
+  'heartbeat-url': 'Which URL gets a heartbeat, to notice a dead site, or `none`?',
+}
+
+async function alertLinesOf(asker: Pick<Asker, 'ask'>): Promise<string> {
+  let lines = ''
+  for (const [flag, question] of Object.entries(alertQuestions)) {
+    const url = await asker.ask({ flag, question, usual: 'none', isFollowUp: true })
+    if (url !== 'none') lines += `    ${flag.replace('-', '_')}: ${JSON.stringify(url)}\n`
+  }
+  return lines
+}
 
 /** The SSH keys from the flags or, without any, from a prompt that defaults to the user's own key. */
 async function sshKeysOf(
@@ -237,6 +265,8 @@ interface Site {
   readonly isEncrypted: boolean
   readonly erases: boolean
   readonly apiAddress: string | undefined
+  /** The lines of `muster.alerts`. */
+  readonly alerts: string
 }
 
 function siteText({
@@ -251,6 +281,7 @@ function siteText({
   isEncrypted,
   erases,
   apiAddress,
+  alerts,
 }: Site): string {
   const users = `# Log in with \`ssh admin@ADDRESS\`. The admin group grants sudo.
 users:
@@ -287,7 +318,7 @@ ${method === 'iso' ? system : ''}muster:
   voucher: ${voucher}
   # Number of servers (control-plane nodes).
   control_plane: ${machines < 3 ? 1 : 3}
-${k3s && `  k3s:\n${k3s}`}`
+${alerts && `  alerts:   # docs/guides/alerts.md\n${alerts}`}${k3s && `  k3s:\n${k3s}`}`
 }
 
 /** A larger pod network, unless the default one lets the site double. The overlay's default has room for any site. */

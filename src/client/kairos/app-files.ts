@@ -64,7 +64,7 @@ function holdsSecret(key: string, value: Located): boolean {
   if (typeof value.value === 'boolean' || value.text === '') return false
   const isNamed = key
     .split('.')
-    .some((name) => isSecretName(name) || /credential|webhook_?url|(env|envs|envvars|data|.key)$/i.test(name))
+    .some((name) => isSecretName(name) || /credential|(env|envs|envvars|data|.key)$/i.test(name))
   return (
     isNamed ||
     value.text.includes('PRIVATE KEY') ||

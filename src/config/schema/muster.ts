@@ -4,6 +4,7 @@ import * as limits from '../../core/model/limits.ts'
 import { defaultSpec, defaultTimers } from '../../core/model/spec.ts'
 import type { SpecTimers } from '../../core/model/spec.ts'
 import { defaults, type LogLevel } from '../defaults.ts'
+import { type AlertsBlock, alertsSchema } from './alerts.ts'
 import type { BackupBlock, VolumesBlock } from './backup.ts'
 import { backupSchema, volumesSchema } from './backup.ts'
 import { duration, flag, oneOf, path, text, texts, whole } from './fields.ts'
@@ -109,6 +110,7 @@ export interface MusterBlock {
   k3s?: OwnK3sBlock | undefined
   backup?: BackupBlock | undefined
   volumes?: VolumesBlock | undefined
+  alerts?: AlertsBlock | undefined
   metrics?: { listen?: string | undefined } | undefined
   timers?: { [Key in TimerKey]?: string | undefined } | undefined
   set_clock?: boolean | undefined
@@ -399,6 +401,7 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
     k3s,
     backup: backupSchema,
     volumes: volumesSchema,
+    alerts: alertsSchema,
     metrics: z
       .strictObject({
         listen: z

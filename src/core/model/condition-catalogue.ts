@@ -1564,6 +1564,23 @@ export const conditionCatalogue = {
       },
     ],
   },
+  AlertsDelivered: {
+    meaning:
+      'Whether [alerts and heartbeats](../guides/alerts.md) arrive. Shown only on nodes that send them; it never affects readiness.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Delivered'],
+        cause: 'The latest attempts have succeeded, or there were none.',
+      },
+      {
+        status: 'false',
+        reasons: ['ReceiverFailed'],
+        cause: 'A receiver is unreachable, hangs, redirects or refuses. The alerts are kept and retried.',
+        action: 'Check the uplink and `muster.alerts`, then run `muster alerts test`.',
+      },
+    ],
+  },
   ControllersHealthy: {
     meaning:
       "Whether all of the agent's loops work. Shown only when one does not; it never affects readiness.",

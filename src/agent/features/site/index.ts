@@ -23,7 +23,7 @@ export function siteFeature(
   { journal, scrub, secrets }: EventsFeature,
   { protection }: EncryptionFeature,
   applications: SiteObserverInit['applications'],
-): Serving<'site' | 'events' | 'plans' | 'support'> {
+): Serving<'site' | 'events' | 'plans' | 'support'> & { readonly observer: SiteObserver } {
   const { root, view, time } = context
   const site = new SiteObserver({
     ...context,
@@ -43,6 +43,7 @@ export function siteFeature(
     },
   })
   return {
+    observer: site,
     routes: {
       'GET /v1/site': () => site.refresh('site').then(() => site.site()),
       'GET /v1/site/watch': (_, response) => streamSite(site, time, response),

@@ -9,6 +9,7 @@ import type {
   SupportFiles,
   SupportResource,
 } from '../../../api/site-resources.ts'
+import type { Codec } from '../../../core/model/codec.ts'
 import type { Crypto } from '../../../core/model/crypto.ts'
 import type { Instant, NodeId } from '../../../core/model/ids.ts'
 import type { MachineProtection } from '../../../core/model/protection.ts'
@@ -18,7 +19,7 @@ import { later, within } from '../../../system/time.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { Entry } from '../events/entry.ts'
 import { runOf } from '../events/recorder.ts'
-import { Exchange } from './exchange.ts'
+import { Exchange, type NoAnswer } from './exchange.ts'
 import { knowledgeOf, presentSite, siteNodeIds } from './present-site.ts'
 import { nodeReport } from './report.ts'
 import { SiteEvents } from './site-events.ts'
@@ -60,6 +61,7 @@ export class SiteObserver {
   #report: { readonly report: NodeReport; readonly at: Instant } | undefined
   #support: Promise<SupportFiles> | undefined
   #eventsWantedAt = Number.NEGATIVE_INFINITY
+  #alerts = (): object => ({})
   #cancelForgetting: (() => void) | undefined
 
   constructor(init: SiteObserverInit) {
@@ -130,6 +132,15 @@ export class SiteObserver {
       : { ...resource, knowledge: 'current', files }
   }
 
+  /** What another node knows of the site's alerts. One that sends none counts as silent. */
+  askAlerts<State extends object>(to: NodeId, codec: Codec<State>): Promise<State | NoAnswer> {
+    return this.#exchange.ask({ to, kind: 'alerts', events: null }, codec)
+  }
+
+  serveAlerts(state: () => object): void {
+    this.#alerts = state
+  }
+
   #forget(): void {
     this.#survey.forget()
     this.#events.forget()
@@ -155,8 +166,12 @@ export class SiteObserver {
     }))
   }
 
-  async #answer({ kind, events }: Question): Promise<ReportBody | SupportFiles> {
-    if (kind === 'support') return this.#ownSupport()
+  async #answer({ kind, events }: Question): Promise<object> {
+    if (kind === 'alerts') return this.#alerts()
+    return kind === 'support' ? this.#ownSupport() : this.#reportBody(events)
+  }
+
+  #reportBody(events: Question['events']): ReportBody {
     const { report } = this.#ownReport()
     const all = events === null ? [] : this.#init.entries()
     const next =

@@ -1,0 +1,94 @@
+import type { SiteNode, SiteResource } from '../../../api/site-resources.ts'
+import type { ConditionType } from '../../../core/model/condition-catalogue.ts'
+import { clipped, listMax } from '../site/limits.ts'
+import { nodeUnreachable, quorumLost, rolloutStalled, type Rule, rules, stalls } from './rules.ts'
+import type { Problem } from './wire.ts'
+
+/** What one look at the site shows. */
+export interface Findings {
+  /** By id, without those that a planned reboot or another problem explains. */
+  readonly problems: ReadonlyMap<string, Problem>
+  /** Whether a problem is seen to be gone. A silent node proves nothing. */
+  readonly isOver: (problem: Problem) => boolean
+}
+
+interface Found {
+  readonly rule: Rule
+  readonly problem: Problem
+}
+
+/** Pure. */
+export function findingsIn(site: SiteResource): Findings {
+  const { rollout, via } = site
+  const nodes = site.nodes.filter(({ role, liveness }) => role !== '' && liveness !== 'left')
+  const rebooting = new Set(
+    (rollout?.reason === 'NotBack' ? [] : (rollout?.nodes ?? [])).flatMap(({ nodeId, progress }) =>
+      progress === 'restarting' || progress === 'trial' ? nodeId : [],
+    ),
+  )
+  const absent = nodes.filter(({ liveness }) => liveness !== 'alive')
+  const all = [
+    ...absent.map((node) => found(nodeUnreachable, unreachable(node.name, via.name), node)),
+    ...nodes.flatMap(reportedBy),
+    ...(rollout && stalls.includes(rollout.reason) ? [found(rolloutStalled, rollout)] : []),
+  ]
+  const isDisturbed = rebooting.size > 0 || all.some(({ rule }) => rule === quorumLost)
+  const isPlanned = rebooting.size > 0 && absent.every(({ nodeId, voter }) => !voter || rebooting.has(nodeId))
+  const isExplained = ({ rule, problem }: Found): boolean =>
+    rule === quorumLost
+      ? isPlanned
+      : rebooting.has(problem.nodeId) || (rule.isSymptom === true && isDisturbed)
+  const isOver = ({ name, nodeId }: Problem): boolean => {
+    // A condition shows only its worst reason.
+    if (all.some(({ problem }) => problem.name === name && problem.nodeId === nodeId)) return false
+    if (nodeId === '') return !isDisturbed && nodes.some((node) => node.role !== 'worker' && isTelling(node))
+    const node = nodes.find((one) => one.nodeId === nodeId)
+    return node === undefined || name === nodeUnreachable.name || isTelling(node)
+  }
+  return {
+    problems: new Map(all.filter((one) => !isExplained(one)).map(({ problem }) => [problem.id, problem])),
+    isOver,
+  }
+}
+
+/** A report has only the first false conditions, and many are unknown until the node is ready. */
+function isTelling({ knowledge, report }: SiteNode): boolean {
+  return knowledge === 'current' && report?.ready === true && report.problems.length < listMax
+}
+
+function reportedBy(node: SiteNode): readonly Found[] {
+  if (node.knowledge !== 'current') return []
+  return (node.report?.problems ?? []).flatMap(({ type, ...words }) => {
+    const rule: Rule | null = Object.hasOwn(rules, type) ? rules[type as ConditionType] : null
+    if (rule === null || rule.except?.includes(words.reason)) return []
+    if (rule === quorumLost) return found(rule, { ...words, reason: 'NoQuorum' })
+    return found(rule, words, rule.scope === 'node' || rule.local?.includes(words.reason) ? node : undefined)
+  })
+}
+
+type Words = Pick<Problem, 'reason' | 'message' | 'hint'>
+
+function unreachable(name: string, from: string): Words {
+  return {
+    reason: 'Silent',
+    message: `${name} is unreachable from ${from}.`,
+    hint: `Check its power and its cable, then run \`muster why\`.`,
+  }
+}
+
+/** A node's reasons alternate while k3s restarts, but another reason for the site is news. */
+function found(rule: Rule, { reason, message, hint }: Words, node?: SiteNode): Found {
+  const { name, severity } = rule
+  const advice = hint.includes('`muster ') ? hint : `${hint} \`muster status --all\` shows more.`.trim()
+  const problem = {
+    id: `${name}/${node?.nodeId ?? reason}`,
+    name,
+    severity,
+    reason,
+    nodeId: node?.nodeId ?? '',
+    node: node?.name ?? '',
+    message: clipped(message),
+    hint: clipped(advice),
+  }
+  return { rule, problem }
+}

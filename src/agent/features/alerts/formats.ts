@@ -1,0 +1,116 @@
+import type { AlertsConfig } from '../../../config/alerts.ts'
+import { formatAge } from '../../../core/status/phrases.ts'
+import { isFiring, isMissed, itemOf } from './log.ts'
+import type { Alert } from './wire.ts'
+
+export interface Notification {
+  readonly site: string
+  /** Tells sites of one name apart. */
+  readonly siteId: string
+  readonly alerts: readonly Alert[]
+  readonly nowMs: number
+  /** How far the receiver's clock is ahead. */
+  readonly skewMs: number
+}
+
+export interface Payload {
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: string
+}
+
+export const testAlertName = 'Test'
+
+/** Discord takes 2000 characters, Slack 4000, and ntfy 4096 bytes. The title needs room too. */
+const textBytesMax = 1_700
+
+/** Alertmanager ends an alert at this time, which must not happen merely because the site has fallen silent. */
+const leaseMs = 30 * 86_400_000
+
+/** It notifies only of what fires for longer than its `group_interval`, by default five minutes. */
+const noticeMs = 360_000
+
+export const formats: Readonly<Record<AlertsConfig['format'], (notification: Notification) => Payload>> = {
+  json: (notification) => {
+    const { site, siteId, alerts } = notification
+    return json({
+      site,
+      siteId,
+      title: titleOf(notification),
+      message: textOf(alerts),
+      alerts: alerts.map(itemOf),
+    })
+  },
+  ntfy: (notification) => {
+    const firing = notification.alerts.filter(isFiring)
+    return {
+      headers: {
+        'content-type': 'text/plain; charset=utf-8',
+        'x-title': `=?UTF-8?B?${Buffer.from(titleOf(notification)).toString('base64')}?=`,
+        'x-priority': firing.some(({ severity }) => severity === 'critical') ? 'high' : 'default',
+        'x-tags': firing.length > 0 ? 'warning' : 'white_check_mark',
+      },
+      body: textOf(notification.alerts),
+    }
+  },
+  slack: (notification) => {
+    const text = `${titleOf(notification)}\n${textOf(notification.alerts)}`
+      .replaceAll('&', '&amp;')
+      .replaceAll('<', '&lt;')
+      .replaceAll('>', '&gt;')
+      // Mattermost and Discord take this format, and would find mentions and links in any text.
+      .replaceAll(/(?<!\w)@|\](?=\()/g, '$&\u200B')
+    return json({ text, mrkdwn: false, unfurl_links: false, unfurl_media: false })
+  },
+  alertmanager: ({ site, siteId, alerts, nowMs, skewMs }) =>
+    json(
+      alerts.map((alert) => {
+        const { name, severity, reason, node, message, hint, startMs } = alert
+        const isNotice = isMissed(alert) || name === testAlertName
+        const endMs = isNotice ? nowMs + noticeMs : (alert.endMs ?? nowMs + leaseMs)
+        return {
+          // Labels are its identity, so they have only what the id has.
+          labels: {
+            alertname: name,
+            severity,
+            site,
+            site_id: siteId,
+            ...(node === '' ? { reason } : { node }),
+          },
+          annotations: { summary: isMissed(alert) ? paragraphOf(alert) : message, description: hint },
+          startsAt: new Date(Math.min(startMs, nowMs) + skewMs).toISOString(),
+          endsAt: new Date(endMs + skewMs).toISOString(),
+        }
+      }),
+    ),
+}
+
+function json(value: object): Payload {
+  return { headers: { 'content-type': 'application/json' }, body: JSON.stringify(value) }
+}
+
+function subjectOf({ name, node }: Alert): string {
+  return node === '' ? name : `${name} (${node})`
+}
+
+function titleOf({ site, alerts: [first, ...more] }: Notification): string {
+  const others = more.length > 0 ? `, and ${more.length} more` : ''
+  return `${site}: ${isFiring(first!) ? '' : 'Resolved: '}${subjectOf(first!)}${others}`
+}
+
+function paragraphOf(alert: Alert): string {
+  const { startMs, endMs, message, hint, flaps } = alert
+  const start = `${new Date(startMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`
+  if (endMs === null)
+    return `${subjectOf(alert)}${flaps > 0 ? ' again,' : ''} since ${start}: ${message}\n${hint}`
+  const end = `${subjectOf(alert)} is resolved after ${formatAge(endMs - startMs)}.`
+  return isMissed(alert) ? `${end} It began at ${start}, and could not be reported then: ${message}` : end
+}
+
+function textOf(alerts: readonly Alert[]): string {
+  let bytes = 0
+  const shown = alerts
+    .map(paragraphOf)
+    .filter((paragraph, at) => (bytes += Buffer.byteLength(paragraph) + 2) <= textBytesMax || at === 0)
+  const left = alerts.length - shown.length
+  return [...shown, ...(left > 0 ? [`\`muster alerts list\` shows ${left} more.`] : [])].join('\n\n')
+}

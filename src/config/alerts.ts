@@ -1,0 +1,65 @@
+import { orElse } from '../core/model/or-else.ts'
+import { alertDefaults, type AlertFormat, type AlertsBlock } from './schema/alerts.ts'
+import { durationMs } from './schema/fields.ts'
+import type { Statements } from './statements.ts'
+
+/** The names of the URLs mark them as secrets. */
+export interface AlertsConfig {
+  readonly webhookUrl: string | undefined
+  readonly format: AlertFormat
+  readonly afterMs: number
+  readonly heartbeatUrl: string | undefined
+  readonly heartbeatMs: number
+}
+
+/** Reads `muster.alerts`. The result is empty if it has no URL. */
+export function readAlerts(
+  block: AlertsBlock | undefined,
+  statements: Statements,
+): { alerts?: AlertsConfig } {
+  if (block === undefined) return {}
+  const webhook = urlAt(block, 'webhook_url', statements)
+  const heartbeat = urlAt(block, 'heartbeat_url', statements)
+  if ((block.webhook_url ?? block.heartbeat_url) === undefined)
+    statements.warning('muster.alerts', 'has no effect without `webhook_url` or `heartbeat_url`')
+  if ((webhook ?? heartbeat) === undefined) return {}
+  const format = block.format ?? (webhook ? formatOf(webhook) : 'json')
+  if (webhook && format === 'alertmanager')
+    webhook.pathname = webhook.pathname.replace(/(\/api\/v[12]\/alerts)?\/?$/, '/api/v2/alerts')
+  if (webhook?.pathname === '/' && format === 'ntfy')
+    statements.error('muster.alerts.webhook_url', 'names no topic', 'Write it as https://ntfy.sh/TOPIC.')
+  const { after, heartbeat_interval: interval } = block
+  return {
+    alerts: {
+      webhookUrl: webhook?.href,
+      format,
+      afterMs: after === undefined ? alertDefaults.afterMs : durationMs(after),
+      heartbeatUrl: heartbeat?.href,
+      heartbeatMs: interval === undefined ? alertDefaults.heartbeatMs : durationMs(interval),
+    },
+  }
+}
+
+function urlAt(
+  block: AlertsBlock,
+  key: 'webhook_url' | 'heartbeat_url',
+  statements: Statements,
+): URL | undefined {
+  const text = block[key]?.replaceAll(/\p{Cf}/gu, '').trim()
+  if (text === undefined) return undefined
+  const url = /^https?:\/\/[^\s#]+$/i.test(text) ? URL.parse(text) : null
+  if (url !== null && orElse(() => decodeURIComponent(`${url.username}:${url.password}`), '')) return url
+  statements.error(
+    `muster.alerts.${key}`,
+    'is not an HTTP or HTTPS URL',
+    'Begin it with https://, and percent-encode any of `# / ? %` in a password.',
+  )
+  return undefined
+}
+
+function formatOf({ hostname, pathname }: URL): AlertFormat {
+  if (/\/api\/v[12]\/alerts\/?$/.test(pathname)) return 'alertmanager'
+  if (hostname.split('.').includes('ntfy')) return 'ntfy'
+  // Discord takes Slack's format at such a path.
+  return hostname === 'hooks.slack.com' || pathname.endsWith('/slack') ? 'slack' : 'json'
+}
