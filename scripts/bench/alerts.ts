@@ -1,5 +1,6 @@
-// How late a real ntfy has the alert for a node that lost power. It is the node that watches the site, which is the worst case.
+// How late a real ntfy has the alert for a node that lost power. It is the one that has run longest, and so watches the site.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { StatusResource } from '../../src/api/resources.ts'
 import { gateway } from '../../src/lab/addresses.ts'
 import { atGateway } from '../../test/lab/support/registry.ts'
 import { startAlertReceivers } from '../../test/support/alert-receivers.ts'
@@ -22,13 +23,11 @@ export async function measureAlerts(runs: number, bundle: string): Promise<Figur
         180,
         (all) =>
           all.size === 3 &&
-          all
-            .values()
-            .every(
-              ({ ready, conditions }) => ready && conditions.some(({ type }) => type === 'AlertsDelivered'),
-            ),
+          all.values().every(({ conditions }) => conditions.some(({ type }) => type === 'AlertsDelivered')),
       )
-      const [[first] = ['']] = [...said].toSorted(([, a], [, b]) => (a.nodeId < b.nodeId ? -1 : 1))
+      const ageOf = ({ now, conditions }: StatusResource): number =>
+        now - conditions.find(({ type }) => type === 'AlertsDelivered')!.since
+      const [first] = [...said].toSorted(([, a], [, b]) => ageOf(b) - ageOf(a))[0]!
       await lab.cutPower(first)
       const dueAt = performance.now() + 1_000 * afterSeconds
       while (!(await servers.messages('bench')).some(({ message }) => message.includes('NodeUnreachable'))) {

@@ -30,6 +30,8 @@ export interface AlertList extends Resource<'AlertList'> {
 
 /** What came of a test alert and a heartbeat from one node. */
 export interface AlertTest extends Resource<'AlertTest'> {
+  /** Of the webhook, for example `ntfy`. */
+  readonly format: string
   readonly node: string
   readonly items: readonly {
     readonly target: 'webhook' | 'heartbeat'

@@ -19,7 +19,6 @@ Inspect the cluster:
   get, netcheck List nodes, peers, conditions, addresses or the plan; check NAT
   plan, role    Show which node has which role, and why
   events, wait  Show what has happened; wait until this node reaches a state
-  alerts        List the site's alerts, or send one as a test
   kubeconfig    Print the admin kubeconfig
 
 Change the cluster:
@@ -56,7 +55,7 @@ Manage this machine:
   upgrade       Upgrade only this machine
   health, agent Check whether this boot is healthy; run the agent
 
-Other commands: connect, identity, relay, support, version, completion.
+Other commands: alerts, connect, identity, relay, support, version, completion.
 Run \`muster COMMAND --help\` for subcommands, flags and examples.
 Add \`--host admin@ADDRESS\` to reach a node over SSH. Keys stay on this computer.
 Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid config.

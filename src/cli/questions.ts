@@ -10,6 +10,8 @@ export interface Question {
   readonly usual: string
   /** A script that leaves out the flag gets the default. */
   readonly isOptional?: boolean
+  /** The form of a typed answer, and its description. */
+  readonly form?: readonly [RegExp, string]
   /** It is asked only after another question, so a command line with all other answers never prompts. */
   readonly isFollowUp?: boolean
 }
@@ -26,7 +28,7 @@ export function askerOf({ command, flags, terminal, signal }: Invocation): Asker
   let lines: ReturnType<typeof createInterface> | undefined
   let answers: AsyncIterator<string, undefined> | undefined
   return {
-    async ask({ flag, question, usual, isOptional, isFollowUp }: Question): Promise<string> {
+    async ask({ flag, question, usual, isOptional, isFollowUp, form }: Question): Promise<string> {
       const given = flags.text(flag)
       if (given !== undefined) return given
       if (isFollowUp === true && lines === undefined) return usual
@@ -42,8 +44,8 @@ export function askerOf({ command, flags, terminal, signal }: Invocation): Asker
         if (typed === undefined) throw usage('nothing was written')
         const answer = typed.trim() || usual
         if (answer === '') throw usage(`an answer is required: enter one, or pass --${flag}`)
-        if (choices?.includes(answer) !== false) return answer
-        stderr.write(`Answer ${choices.join(' or ')}.\n`)
+        if ((form?.[0].test(answer) ?? choices?.includes(answer)) !== false) return answer
+        stderr.write(`Answer ${form?.[1] ?? choices?.join(' or ')}.\n`)
       }
     },
     [Symbol.dispose]: () => lines?.close(),

@@ -26,6 +26,7 @@ export function readAlerts(
   const format = block.format ?? (webhook ? formatOf(webhook) : 'json')
   if (webhook && format === 'alertmanager')
     webhook.pathname = webhook.pathname.replace(/(\/api\/v[12]\/alerts)?\/?$/, '/api/v2/alerts')
+  if (webhook && format === 'ntfy') webhook.pathname = webhook.pathname.replace(/\/+$/, '')
   if (webhook?.pathname === '/' && format === 'ntfy')
     statements.error('muster.alerts.webhook_url', 'names no topic', 'Write it as https://ntfy.sh/TOPIC.')
   const { after, heartbeat_interval: interval } = block

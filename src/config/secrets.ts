@@ -22,6 +22,7 @@ const knownForms =
 const replacements: readonly (readonly [RegExp, string])[] = [
   [knownForms, '$1…'],
   [/(:\/\/[^\s?"']+\?)[^\s"']+/g, '$1…'],
+  [/((?:webhook|heartbeat)[-_]?url\W+)https?:.+/i, '$1…'],
   [/(-----BEGIN [A-Z ]*PRIVATE KEY-----).+/, '$1…'],
   // Programs that take a password after a short flag, or on stdin.
   [new RegExp(String.raw`(\bcurl\b.*\s(?:-u|--user|-U|--proxy-user)[\s=]*)${value}`), '$1…'],

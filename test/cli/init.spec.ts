@@ -49,7 +49,8 @@ it('makes private files, and by default erases nothing and has k3s', async () =>
 })
 
 it('asks its questions, and repeats one whose answer is unclear', async () => {
-  expect(await answering('1\nnone\nyes\nalways\n\nnone\n')).toBe(0)
+  expect(await answering('1\nnone\nyes\nalways\n\nno\nhttps://ntfy.sh/shop\n\nnone\n')).toBe(0)
+  expect(read(site.path('config'))).toMatch(/alerts:.*\n +webhook_url: "https:..ntfy.sh.shop"\n$/)
   expect(read(site.path('config'))).toMatch(/wipe: foreign.*\n +nousers: true/)
   expect(site.settings().k3s).toBe('none')
 })

@@ -30,6 +30,7 @@ it.each([
   'webhook_url: https://me:12#s3cret@example.com/',
   'webhook_url: https://ntfy.sh?auth=s3cret',
   'heartbeat_url: ftp://example.com/s3cret',
+  'webhook_url "https://example.com/s3cret"',
   'url: https://example.com/s3cret',
 ])('refuses `%s` with one error, which does not repeat it', (line) => {
   const { diagnostics } = read(line)

@@ -13,7 +13,7 @@ import { statuses, withLab } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { atGateway } from './support/registry.ts'
-import { imageIn, upgrade, upgraded } from './support/rollout.ts'
+import { imageIn, rolloutUntil, upgraded } from './support/rollout.ts'
 
 const address = gateway.address4
 const urls = { ntfy: `http://${address}:8080/secret-topic`, alertmanager: `http://${address}:9093` }
@@ -26,7 +26,7 @@ it.skipIf(isSkipped).each(['ntfy', 'alertmanager'] as const)(
     const alerts = {
       format,
       webhook_url: urls[format],
-      after: `${10 * timeFactor}s`,
+      after: `${15 * timeFactor}s`,
       heartbeat_url: `http://${address}:8080/secret-beats/publish`,
       heartbeat_interval: '10s',
     }
@@ -50,15 +50,16 @@ it.skipIf(isSkipped).each(['ntfy', 'alertmanager'] as const)(
       await muster(lab, `backup create ${images.path}/backup.age`)
       await hears('resolved', 'BackupFailed')
 
-      await upgraded(lab, 'h1', '--site', imageIn(images.path, '2'))
-      await upgrade(lab, 'h1', '--site', imageIn(images.path, '3', { faults: { 0: 'panic' } }))
+      await upgraded(lab, 'h1', '--no-wait', '--site', imageIn(images.path, '2'))
+      await rolloutUntil(lab, 'all run the image', 180, ({ items }) =>
+        items.every(({ progress }) => progress === 'done'),
+      )
+      await upgraded(lab, 'h1', '--no-wait', '--site', imageIn(images.path, '3', { faults: { 0: 'panic' } }))
       await hears('firing', 'RolloutHalted')
       await upgraded(lab, 'h1', 'abort')
       await hears('resolved', 'RolloutHalted')
 
-      // Each time, the node that watches the site dies.
-      const byId = [...(await statuses(lab))].toSorted(([, a], [, b]) => (a.nodeId < b.nodeId ? -1 : 1))
-      const [first, second] = byId.map(([name]) => name) as [string, string]
+      const [first, second] = ['h1', 'h2']
       await lab.cutPower(first)
       await hears('firing', `NodeUnreachable ${first}`)
       await lab.cutPower(second)
@@ -70,7 +71,7 @@ it.skipIf(isSkipped).each(['ntfy', 'alertmanager'] as const)(
 
       await sleep(40_000)
       expect(await muster(lab, 'alerts test')).toMatch(
-        /accepted a test alert from h1.*\n.*accepted a heartbeat/,
+        /accepted a test alert .* from h1.*\n.*accepted a heartbeat/,
       )
       await hears('firing', 'Test h1')
       for (const { title, message } of await servers.messages('secret-topic'))

@@ -52,12 +52,12 @@ async function test(invocation: Invocation): Promise<void> {
     throw new MusterError('ERR_ALERTS_TEST', { node: result.node, detail: faults.join('; or ') })
 }
 
-function acceptedText({ node, items }: AlertTest): string {
+function acceptedText({ node, format, items }: AlertTest): string {
   return items
     .filter(({ fault }) => fault === '')
     .map(
       ({ target, host }) =>
-        `${host} has accepted a ${target === 'webhook' ? 'test alert' : target} from ${node}.\n`,
+        `${host} has accepted a ${target === 'webhook' ? `test alert (format: ${format})` : target} from ${node}.\n`,
     )
     .join('')
 }

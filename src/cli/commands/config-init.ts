@@ -225,9 +225,10 @@ const alertQuestions = {
 }
 
 async function alertLinesOf(asker: Pick<Asker, 'ask'>): Promise<string> {
+  const form = [/^(none|https?:\/\/\S+)$/, 'with a URL that begins with https://, or none'] as const
   let lines = ''
   for (const [flag, question] of Object.entries(alertQuestions)) {
-    const url = await asker.ask({ flag, question, usual: 'none', isFollowUp: true })
+    const url = await asker.ask({ flag, question, usual: 'none', isFollowUp: true, form })
     if (url !== 'none') lines += `    ${flag.replace('-', '_')}: ${JSON.stringify(url)}\n`
   }
   return lines

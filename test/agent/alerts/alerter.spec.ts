@@ -78,7 +78,7 @@ it('sends everything once through the only node with an uplink', async () => {
   site.fault = (node) => node !== 'h4' && noUplink
   site.problems = { h1: ['RolledOut/Halted'] }
   site.beats = 0
-  expect(await site.minutes(31)).toEqual(['+RolloutHalted/Halted'])
+  expect(await site.minutes(29)).toEqual(['+RolloutHalted/Halted'])
   expect([site.requests, site.beats]).toEqual([4, 6])
   expect(site.nodes.get('h1')!.alerter.condition()).toMatchObject({ status: 'true' })
 })
@@ -124,6 +124,53 @@ it.each(['h1', 'h3'])('does not pass on what %s believed while its cable was out
   expect(await site.minutes(20)).toEqual([`+NodeUnreachable/${node}`])
   site.cutOff = ''
   expect(await site.minutes(20)).toEqual([`-NodeUnreachable/${node}`])
+})
+
+it('does not pass it on either if the others never reported that node', async () => {
+  site.rollout = { reason: 'Restarting', nodes: [{ nodeId: 'h4', progress: 'restarting' }] }
+  site.cutOff = 'h4'
+  site.fault = (from) => from === site.cutOff && noUplink
+  await site.minutes(7)
+  site.cutOff = ''
+  expect(await site.minutes(6)).toEqual([])
+})
+
+it('reports a node that never returns to a paused rollout', async () => {
+  site.rollout = { reason: 'Paused', nodes: [{ nodeId: 'h4', progress: 'restarting' }] }
+  site.stop('h4')
+  expect(await site.minutes(36)).toEqual(['+NodeUnreachable/h4'])
+})
+
+it('reports a node that gives no report, although the first server keeps restarting', async () => {
+  site.mute = 'h4'
+  const heard: string[] = []
+  for (let round = 0; round < 3; round++) {
+    site.stop('h1')
+    await site.start('h1')
+    heard.push(...(await site.minutes(3)))
+  }
+  expect(heard).toEqual(['+NodeUnreachable/h4'])
+})
+
+it('gives no all-clear because the only node that knew of a problem has died', async () => {
+  site.problems = { h4: ['VolumesProtected/VolumesUnprotected'] }
+  await site.minutes(6)
+  site.stop('h4')
+  expect(await site.minutes(6)).toEqual(['+NodeUnreachable/h4'])
+})
+
+it('takes a node without k3s as healthy', async () => {
+  const off = ['K3sInstalled/SwitchedOff', 'K3sReady/NotStarted']
+  site.problems = { h4: [...off, 'ClockAgreed/CannotSet'] }
+  expect(await site.minutes(6)).toEqual(['+ClockWrong/h4'])
+  site.problems = { h4: off }
+  expect(await site.minutes(2)).toEqual(['-ClockWrong/h4'])
+})
+
+it('splits a message that the receiver finds too large', async () => {
+  site.fault = (_, __, alerts) => alerts > 1 && new Refusal('too large', { statusCode: 413, headers: {} })
+  site.stop('h3', 'h4')
+  expect(await site.minutes(6)).toEqual(['+NodeUnreachable/h3', '+NodeUnreachable/h4'])
 })
 
 it('hears nothing from a node that is locked out', async () => {

@@ -41,3 +41,18 @@ it.each([0, -400, 400])(
     }
   },
 )
+
+it('Alertmanager does not keep an alert whose history has gaps, or whose end is in the future', async () => {
+  using servers = await startAlertReceivers()
+  const url = `${servers.alertmanager}/api/v2/alerts`
+  const [receivers, endMs] = [receiversAt(url, 'alertmanager'), Date.now()]
+  await receivers.notify(['h1', 'h2', 'h3'].map((node) => alertOn(node)))
+  await receivers.notify([
+    alertOn('h1', { sequence: 4, delivered: 1, endMs }),
+    alertOn('h2', { sequence: 2, delivered: 1, endMs: endMs + 3_600_000 }),
+    alertOn('h3', { sequence: 2, delivered: 0, endMs }),
+  ])
+  const left = (await (await fetch(url)).json()) as { endsAt: string }[]
+  expect(left).toMatchObject([{ labels: { node: 'h3' } }])
+  expect(Date.parse(left[0]!.endsAt)).toBeLessThanOrEqual(Date.now() + 360_000)
+})

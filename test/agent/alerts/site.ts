@@ -16,12 +16,14 @@ export class AlertingSite {
   problems: Record<string, readonly string[]> = {}
   rollout: { reason: string; nodes: { nodeId: string; progress: string }[] } | null = null
   cutOff = ''
+  mute = ''
   lockedOut = ''
   /** Why a node's request fails. */
-  fault: (node: string, target: 'webhook' | 'heartbeat') => Error | false = () => false
+  fault: (node: string, target: 'webhook' | 'heartbeat', alerts: number) => Error | false = () => false
   requests = 0
   beats = 0
   #heard: string[] = []
+  readonly #stoppedAt = new Map<string, number>()
   readonly #disks = new Map<string, unknown>()
   readonly #planned: readonly { nodeId: string; role: string }[]
 
@@ -42,6 +44,7 @@ export class AlertingSite {
   stop(...names: string[]): void {
     for (const name of names) {
       this.nodes.get(name)!.stop.abort()
+      this.#stoppedAt.set(name, this.time.now())
       this.nodes.delete(name)
     }
   }
@@ -60,8 +63,8 @@ export class AlertingSite {
     const bootedAt = this.time.now()
     const livenessOf = (id: string) =>
       id === self || (this.nodes.has(id) && ![id, self].includes(this.cutOff)) ? 'alive' : 'dead'
-    const call = async (target: 'webhook' | 'heartbeat') => {
-      const fault = this.fault(self, target)
+    const call = async (target: 'webhook' | 'heartbeat', alerts = 0) => {
+      const fault = this.fault(self, target, alerts)
       this.requests += Number(target === 'webhook')
       await this.time.sleep(200)
       if (fault) throw fault
@@ -96,7 +99,9 @@ export class AlertingSite {
       receivers: {
         beat: () => call('heartbeat').then(() => this.beats++),
         notify: (alerts: Alert[]) =>
-          call('webhook').then(() => this.#heard.push(alerts.map((one) => sign(one) + one.id).join(' '))),
+          call('webhook', alerts.length).then(() =>
+            this.#heard.push(alerts.map((one) => sign(one) + one.id).join(' ')),
+          ),
       },
     }
   }
@@ -111,9 +116,18 @@ export class AlertingSite {
       })
       const report = { ready: problems.every(({ type }) => type !== 'K3sReady'), problems }
       const liveness = livenessOf(nodeId)
-      const knowledge = liveness === 'alive' ? 'current' : 'silent'
-      return { nodeId, name: nodeId, role, voter: servers.includes(nodeId), liveness, knowledge, report }
+      const knowledge = liveness === 'alive' && nodeId !== this.mute ? 'current' : 'silent'
+      return {
+        nodeId,
+        name: nodeId,
+        role,
+        voter: servers.includes(nodeId),
+        liveness,
+        knowledge,
+        report,
+        since: this.#stoppedAt.get(nodeId),
+      }
     })
-    return { via: { name: self }, rollout: this.rollout, nodes }
+    return { now: this.time.now(), via: { name: self }, rollout: this.rollout, nodes }
   }
 }

@@ -6,20 +6,20 @@ import { orElse } from '../../../core/model/or-else.ts'
 import { type ConditionDraft, draft } from '../../../core/status/condition-log.ts'
 import { messageOf } from '../../../errors/index.ts'
 import type { JsonCache } from '../../../system/json-cache.ts'
+import { Refusal } from '../../../system/refusal.ts'
 import { within } from '../../../system/time.ts'
 import type { Controller } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { SiteObserver } from '../site/observer.ts'
 import { Detector } from './detector.ts'
-import { findingsIn } from './findings.ts'
 import { testAlertName } from './formats.ts'
-import { isFiring, isUndelivered, itemOf, merged, withoutIllusions } from './log.ts'
+import { isFiring, isUndelivered, isWithdrawn, itemOf, merged, withdrawn } from './log.ts'
 import { alertingNodes, Peers, reachesMajority, trustMs } from './peers.ts'
 import type { Receivers } from './receivers.ts'
 import { Sender } from './sender.ts'
 import { type Alert, alertsCodec, type AlertState } from './wire.ts'
 
-/** A node that has just started has yet to meet the others, and one that keeps restarting must not take the job. */
+/** A node that has just started has yet to meet the others, and to agree with them on the time. */
 const settleMs = 30_000
 /** What becomes due in this time after a message shares the next one. */
 const batchMs = 5_000
@@ -39,7 +39,7 @@ export interface AlerterInit extends Uses<'self' | 'glance' | 'time' | 'logger' 
   readonly file: Pick<JsonCache<unknown>, 'load' | 'save'>
 }
 
-/** Keeps the site's alerts together with a few other nodes. The first of them watches the site, and any may send. */
+/** Keeps the site's alerts together with a few other nodes. One of them watches the site, and any may send. */
 export class Alerter implements Controller {
   readonly name = 'alerts'
   readonly everyMs = 4_000
@@ -51,6 +51,8 @@ export class Alerter implements Controller {
   readonly #startedAt: number
   #alerts: readonly Alert[] = []
   #passedAt = Number.NEGATIVE_INFINITY
+  #activeSinceMs: number | null = null
+  #majoritySinceMs: number | null = null
   #saving: Promise<void> | undefined
 
   constructor(init: AlerterInit) {
@@ -67,13 +69,14 @@ export class Alerter implements Controller {
       isWanted: () =>
         this.#isWaiting() ||
         (time.now() - (this.webhook.latest?.at ?? 0) >= repeatMs && this.#toSend().length > 0),
-      send: () => this.#notify(),
+      send: () => this.#notify(this.#toSend()),
     })
     this.heartbeat = new Sender({
       ...init,
       peers,
       target: 'heartbeat',
-      pauseMs: config.heartbeatMs,
+      // Some receivers take a heartbeat that is a second late as missing.
+      pauseMs: Math.round(0.9 * config.heartbeatMs),
       isWanted: () => config.heartbeatUrl !== undefined && !this.#isGagged(),
       send: () => receivers.beat(),
     })
@@ -86,9 +89,11 @@ export class Alerter implements Controller {
 
   state(): AlertState {
     const now = this.#init.time.now()
+    const isCurrent = now - this.#passedAt <= trustMs
     return {
       now,
-      isActive: now - this.#startedAt >= settleMs && now - this.#passedAt <= trustMs,
+      activeSinceMs: isCurrent ? this.#activeSinceMs : null,
+      majoritySinceMs: isCurrent ? this.#majoritySinceMs : null,
       alerts: this.#alerts,
       webhook: this.webhook.attempt,
       heartbeat: this.heartbeat.attempt,
@@ -96,24 +101,23 @@ export class Alerter implements Controller {
   }
 
   async reconcile(): Promise<void> {
-    const { self, glance, observer, time, isLockedOut } = this.#init
+    const { self, glance, observer, config, isLockedOut } = this.#init
     if (!alertingNodes(glance()).includes(self) || isLockedOut())
-      return void this.#detector.observe(this.#alerts, undefined)
-    const isFirst = (): boolean => this.#peers.all.find(({ state }) => state.isActive)?.nodeId === self
-    const wasFirst = isFirst()
-    await Promise.all([this.#pull(), wasFirst && observer.refresh('site')])
-    const findings = wasFirst && isFirst() ? findingsIn(observer.site()) : undefined
-    const hasMajority = reachesMajority(glance())
-    if (hasMajority) this.#add(withoutIllusions(this.#alerts))
-    this.#add(this.#detector.observe(this.#alerts, findings, hasMajority ? '' : self))
+      return void this.#detector.observe(this.#alerts)
+    const wasWatcher = this.#peers.watcher === self
+    await Promise.all([this.#pull(), wasWatcher && observer.refresh('site')])
+    this.#notePass()
+    const majorities = this.#peers.all.flatMap(({ state }) => state.majoritySinceMs ?? [])
+    this.#add(withdrawn(this.#alerts, Math.min(...majorities) - config.afterMs))
+    const site = wasWatcher && this.#peers.watcher === self ? observer.site() : undefined
+    this.#add(this.#detector.observe(this.#alerts, site, this.#majoritySinceMs === null ? self : ''))
     await this.#save()
-    this.#passedAt = time.now()
     for (const { wakeup } of [this.webhook, this.heartbeat]) wakeup.wake()
   }
 
   /** Undefined on a node that leaves alerts to others. */
   condition(): ConditionDraft | undefined {
-    if (!this.state().isActive) return undefined
+    if (this.state().activeSinceMs === null) return undefined
     const faults = this.#faults()
     if (faults.length === 0)
       return draft('AlertsDelivered', 'true', 'Delivered', 'No alert or heartbeat has failed.')
@@ -124,8 +128,7 @@ export class Alerter implements Controller {
   async list(): Promise<AlertList> {
     await this.#pull()
     const items = this.#alerts
-      // Those that were withdrawn never lasted.
-      .filter(({ startMs, endMs }) => startMs !== endMs)
+      .filter((alert) => !isWithdrawn(alert))
       .map((alert) => ({ ...itemOf(alert), delivered: !isUndelivered(alert) }))
     return { apiVersion, kind: 'AlertList', items, faults: this.#faults() }
   }
@@ -144,7 +147,17 @@ export class Alerter implements Controller {
         host: new URL(url!).host,
         fault: await send().then(() => '', messageOf),
       }))
-    return { apiVersion, kind: 'AlertTest', node, items: await Promise.all(items) }
+    return { apiVersion, kind: 'AlertTest', node, format: config.format, items: await Promise.all(items) }
+  }
+
+  #notePass(): void {
+    const { time, glance } = this.#init
+    const { now, activeSinceMs, majoritySinceMs } = this.state()
+    if (now - this.#startedAt < settleMs) return
+    const wallMs = Math.max(0, Math.round(time.wallMs()))
+    this.#activeSinceMs = activeSinceMs ?? wallMs
+    this.#majoritySinceMs = reachesMajority(glance()) ? (majoritySinceMs ?? wallMs) : null
+    this.#passedAt = now
   }
 
   #toSend(): readonly Alert[] {
@@ -171,9 +184,17 @@ export class Alerter implements Controller {
     ].flatMap((fault) => fault || [])
   }
 
-  async #notify(): Promise<void> {
-    const alerts = this.#toSend()
-    await this.#init.receivers.notify(alerts)
+  async #notify(alerts: readonly Alert[]): Promise<void> {
+    try {
+      await this.#init.receivers.notify(alerts)
+    } catch (error) {
+      // A message that is too large would block the queue for ever.
+      const waiting = alerts.filter(isUndelivered)
+      const mayBeTooLarge =
+        error instanceof Refusal && [400, 413].includes(error.status) && waiting.length > 1
+      if (!mayBeTooLarge) throw error
+      return this.#notify(waiting.slice(0, waiting.length >> 1))
+    }
     this.#add(alerts.map((alert) => ({ ...alert, delivered: alert.sequence })))
     await this.#save()
   }
@@ -202,7 +223,7 @@ function testAlert(node: string, nowMs: number): Alert {
     severity: 'warning',
     nodeId: '',
     node,
-    message: 'Somebody has run `muster alerts test`.',
+    message: 'This is a test from `muster alerts test`.',
     hint: 'There is nothing to do.',
     sequence: 1,
     delivered: 0,

@@ -1,6 +1,7 @@
+import type { SiteResource } from '../../../api/site-resources.ts'
 import type { Time } from '../../../system/time.ts'
-import type { Findings } from './findings.ts'
-import { isFiring } from './log.ts'
+import { type Findings, findingsIn, rebootingIn } from './findings.ts'
+import { isFiring, isWithdrawn } from './log.ts'
 import type { Alert } from './wire.ts'
 
 /** Good time cancels bad time at this rate, so a node that keeps crashing is reported although no outage is long. */
@@ -8,6 +9,9 @@ const forgiveness = 1 / 4
 
 /** An alert that returns within this time flaps. Each time, its end needs four times as long a calm. */
 const flapping = { withinMs: 86_400_000, factor: 4, timesMax: 4 }
+
+/** A reboot excuses nothing for longer: a paused rollout never gives up on its node. */
+const rebootMsMax = 1_800_000
 
 /** A process that was stalled has seen nothing meanwhile. */
 const stepMsMax = 30_000
@@ -18,6 +22,7 @@ export class Detector {
   readonly #time: Time
   readonly #badMs = new Map<string, number>()
   #calmMs = new Map<string, number>()
+  #rebootingSince = new Map<string, number>()
   #last: { readonly at: number; readonly findings?: Findings | undefined }
 
   constructor(afterMs: number, time: Time) {
@@ -26,18 +31,25 @@ export class Detector {
     this.#last = { at: time.now() }
   }
 
-  /** Returns the alerts that change. @param findings undefined while another node watches the site */
-  observe(
-    alerts: readonly Alert[],
-    findings: Findings | undefined,
-    minority: Alert['minority'] = '',
-  ): readonly Alert[] {
+  /** Returns the alerts that change. @param site undefined while another node watches it */
+  observe(alerts: readonly Alert[], site?: SiteResource, minority: Alert['minority'] = ''): readonly Alert[] {
+    const excused = this.#excused(site ? rebootingIn(site) : [])
+    const findings = site && findingsIn(site, excused)
     const stepMs = Math.min(stepMsMax, this.#time.now() - this.#last.at)
     this.#count(findings, stepMs)
-    const calm = alerts.filter((alert) => isFiring(alert) && findings?.isOver(alert))
+    const calm = alerts.filter(
+      (alert) =>
+        isFiring(alert) && findings?.isOver(alert, this.#time.wallMs() - alert.startMs - this.#afterMs),
+    )
     this.#calmMs = new Map(calm.map(({ id }) => [id, (this.#calmMs.get(id) ?? -stepMs) + stepMs]))
     this.#last = { at: this.#time.now(), findings }
     return findings === undefined ? [] : [...this.#fired(alerts, findings, minority), ...this.#ended(calm)]
+  }
+
+  #excused(rebooting: readonly string[]): ReadonlySet<string> {
+    const now = this.#time.now()
+    this.#rebootingSince = new Map(rebooting.map((id) => [id, this.#rebootingSince.get(id) ?? now]))
+    return new Set(rebooting.filter((id) => now - this.#rebootingSince.get(id)! < rebootMsMax))
   }
 
   #count(findings: Findings | undefined, stepMs: number): void {
@@ -54,7 +66,8 @@ export class Detector {
     return [...problems.values()].flatMap((problem) => {
       const before = alerts.find(({ id }) => id === problem.id)
       if (this.#badMs.get(problem.id) !== this.#afterMs || before?.endMs === null) return []
-      const flaps = before && startMs - before.endMs < flapping.withinMs ? before.flaps + 1 : 0
+      const flaps =
+        before && !isWithdrawn(before) && startMs - before.endMs < flapping.withinMs ? before.flaps + 1 : 0
       const { sequence = 0, delivered = 0 } = before ?? {}
       return { ...problem, sequence: sequence + 1, delivered, startMs, endMs: null, flaps, minority }
     })

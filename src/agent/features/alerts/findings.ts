@@ -1,4 +1,5 @@
 import type { SiteNode, SiteResource } from '../../../api/site-resources.ts'
+import { isFinal } from '../../../apps/record.ts'
 import type { ConditionType } from '../../../core/model/condition-catalogue.ts'
 import { clipped, listMax } from '../site/limits.ts'
 import { nodeUnreachable, quorumLost, rolloutStalled, type Rule, rules, stalls } from './rules.ts'
@@ -9,7 +10,7 @@ export interface Findings {
   /** By id, without those that a planned reboot or another problem explains. */
   readonly problems: ReadonlyMap<string, Problem>
   /** Whether a problem is seen to be gone. A silent node proves nothing. */
-  readonly isOver: (problem: Problem) => boolean
+  readonly isOver: (problem: Problem, firedAgoMs: number) => boolean
 }
 
 interface Found {
@@ -17,16 +18,23 @@ interface Found {
   readonly problem: Problem
 }
 
+const symptoms: ReadonlySet<string> = new Set(
+  Object.values(rules).flatMap((rule) => (rule?.isSymptom ? rule.name : [])),
+)
+
+/** The nodes that a rollout is rebooting, and still expects back. */
+export function rebootingIn({ rollout }: SiteResource): readonly string[] {
+  if (rollout === null || rollout.reason === 'NotBack') return []
+  return rollout.nodes.flatMap(({ nodeId, progress }) =>
+    progress === 'restarting' || progress === 'trial' ? nodeId : [],
+  )
+}
+
 /** Pure. */
-export function findingsIn(site: SiteResource): Findings {
+export function findingsIn(site: SiteResource, rebooting: ReadonlySet<string>): Findings {
   const { rollout, via } = site
   const nodes = site.nodes.filter(({ role, liveness }) => role !== '' && liveness !== 'left')
-  const rebooting = new Set(
-    (rollout?.reason === 'NotBack' ? [] : (rollout?.nodes ?? [])).flatMap(({ nodeId, progress }) =>
-      progress === 'restarting' || progress === 'trial' ? nodeId : [],
-    ),
-  )
-  const absent = nodes.filter(({ liveness }) => liveness !== 'alive')
+  const absent = nodes.filter(({ knowledge }) => knowledge === 'silent')
   const all = [
     ...absent.map((node) => found(nodeUnreachable, unreachable(node.name, via.name), node)),
     ...nodes.flatMap(reportedBy),
@@ -38,10 +46,21 @@ export function findingsIn(site: SiteResource): Findings {
     rule === quorumLost
       ? isPlanned
       : rebooting.has(problem.nodeId) || (rule.isSymptom === true && isDisturbed)
-  const isOver = ({ name, nodeId }: Problem): boolean => {
+  const isOver = ({ name, nodeId }: Problem, firedAgoMs: number): boolean => {
     // A condition shows only its worst reason.
     if (all.some(({ problem }) => problem.name === name && problem.nodeId === nodeId)) return false
-    if (nodeId === '') return !isDisturbed && nodes.some((node) => node.role !== 'worker' && isTelling(node))
+    if (nodeId === '') {
+      // The node that knew of it may have gone since.
+      const mayBeUnseen = symptoms.has(name) && absent.some(({ since }) => site.now - since < firedAgoMs)
+      const isRetried =
+        name === rules.ApplicationsCurrent?.name && site.applications?.some(({ step }) => !isFinal(step))
+      return (
+        !isDisturbed &&
+        !mayBeUnseen &&
+        !isRetried &&
+        nodes.some((node) => node.role !== 'worker' && isTelling(node))
+      )
+    }
     const node = nodes.find((one) => one.nodeId === nodeId)
     return node === undefined || name === nodeUnreachable.name || isTelling(node)
   }
@@ -52,15 +71,28 @@ export function findingsIn(site: SiteResource): Findings {
 }
 
 /** A report has only the first false conditions, and many are unknown until the node is ready. */
-function isTelling({ knowledge, report }: SiteNode): boolean {
-  return knowledge === 'current' && report?.ready === true && report.problems.length < listMax
+function isTelling(node: SiteNode): boolean {
+  const { knowledge, report } = node
+  return (
+    knowledge === 'current' &&
+    report !== null &&
+    (report.ready || hasNoK3s(node)) &&
+    report.problems.length < listMax
+  )
+}
+
+function hasNoK3s({ report }: SiteNode): boolean {
+  return (
+    report?.problems.some(({ type, reason }) => type === 'K3sInstalled' && reason === 'SwitchedOff') === true
+  )
 }
 
 function reportedBy(node: SiteNode): readonly Found[] {
   if (node.knowledge !== 'current') return []
   return (node.report?.problems ?? []).flatMap(({ type, ...words }) => {
     const rule: Rule | null = Object.hasOwn(rules, type) ? rules[type as ConditionType] : null
-    if (rule === null || rule.except?.includes(words.reason)) return []
+    if (rule === null || rule.except?.includes(words.reason) || (type === 'K3sReady' && hasNoK3s(node)))
+      return []
     if (rule === quorumLost) return found(rule, { ...words, reason: 'NoQuorum' })
     return found(rule, words, rule.scope === 'node' || rule.local?.includes(words.reason) ? node : undefined)
   })
@@ -72,7 +104,7 @@ function unreachable(name: string, from: string): Words {
   return {
     reason: 'Silent',
     message: `${name} is unreachable from ${from}.`,
-    hint: `Check its power and its cable, then run \`muster why\`.`,
+    hint: 'Check its power and its cable, then run `muster why`.',
   }
 }
 

@@ -20,6 +20,9 @@ export interface Payload {
 
 export const testAlertName = 'Test'
 
+/** A smaller difference between the clocks is not corrected. */
+export const skewMsMax = 60_000
+
 /** Discord takes 2000 characters, Slack 4000, and ntfy 4096 bytes. The title needs room too. */
 const textBytesMax = 1_700
 
@@ -63,25 +66,31 @@ export const formats: Readonly<Record<AlertsConfig['format'], (notification: Not
   },
   alertmanager: ({ site, siteId, alerts, nowMs, skewMs }) =>
     json(
-      alerts.map((alert) => {
-        const { name, severity, reason, node, message, hint, startMs } = alert
-        const isNotice = isMissed(alert) || name === testAlertName
-        const endMs = isNotice ? nowMs + noticeMs : (alert.endMs ?? nowMs + leaseMs)
-        return {
-          // Labels are its identity, so they have only what the id has.
-          labels: {
-            alertname: name,
-            severity,
-            site,
-            site_id: siteId,
-            ...(node === '' ? { reason } : { node }),
-          },
-          annotations: { summary: isMissed(alert) ? paragraphOf(alert) : message, description: hint },
-          startsAt: new Date(Math.min(startMs, nowMs) + skewMs).toISOString(),
-          endsAt: new Date(endMs + skewMs).toISOString(),
-        }
-      }),
+      alerts.flatMap((alert) =>
+        endsOf(alert, nowMs).map((endMs) => {
+          const { name, severity, reason, node, message, hint, startMs } = alert
+          return {
+            // Labels are its identity, so they have only what the id has.
+            labels: {
+              alertname: name,
+              severity,
+              site,
+              site_id: siteId,
+              ...(node === '' ? { reason } : { node }),
+            },
+            annotations: { summary: isMissed(alert) ? paragraphOf(alert) : message, description: hint },
+            startsAt: new Date(Math.min(startMs, nowMs, endMs) + skewMs).toISOString(),
+            endsAt: new Date(endMs + skewMs).toISOString(),
+          }
+        }),
+      ),
     ),
+}
+
+/** Of two ends in the future, Alertmanager keeps the later. So a notice first ends what it may have taken without our knowing. */
+function endsOf(alert: Alert, nowMs: number): readonly number[] {
+  if (alert.endMs === null) return [nowMs + (alert.name === testAlertName ? noticeMs : leaseMs)]
+  return [Math.min(alert.endMs, nowMs - skewMsMax), ...(isMissed(alert) ? [nowMs + noticeMs] : [])]
 }
 
 function json(value: object): Payload {

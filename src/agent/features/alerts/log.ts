@@ -1,6 +1,5 @@
 import type { AlertItem } from '../../../api/alert-resources.ts'
 import { compareIds } from '../../../core/model/ids.ts'
-import { nodeUnreachable } from './rules.ts'
 import { type Alert, alertsMax } from './wire.ts'
 
 // The site's alerts as a value that nodes merge in any order. It has one entry for each problem, so it is also the queue.
@@ -9,8 +8,15 @@ export const isFiring = ({ endMs }: Alert): boolean => endMs === null
 
 export const isUndelivered = ({ sequence, delivered }: Alert): boolean => delivered < sequence
 
+/** An alert fires with an odd sequence number. */
+const firesAtReceiver = ({ delivered }: Alert): boolean => delivered % 2 === 1
+
 /** It has ended before the receiver heard of it. */
-export const isMissed = (alert: Alert): boolean => !isFiring(alert) && alert.delivered < alert.sequence - 1
+export const isMissed = (alert: Alert): boolean =>
+  !isFiring(alert) && isUndelivered(alert) && !firesAtReceiver(alert)
+
+export const isWithdrawn = ({ minority, startMs, endMs }: Alert): boolean =>
+  minority !== '' && startMs === endMs
 
 /** The most important come first, and the least important are dropped if there are too many. */
 export function merged(...lists: readonly (readonly Alert[])[]): readonly Alert[] {
@@ -23,20 +29,20 @@ export function merged(...lists: readonly (readonly Alert[])[]): readonly Alert[
   return latest.toSorted(byImportance).slice(0, alertsMax)
 }
 
-/** To a node that is cut off, all others seem dead. What it could not send is withdrawn once it is back with the majority. */
-export function withoutIllusions(alerts: readonly Alert[]): readonly Alert[] {
-  const cutOff = alerts.filter(({ name, minority }) => name === nodeUnreachable.name && minority === '')
-  return alerts.map((alert) => {
-    const { minority, startMs, sequence, delivered } = alert
-    // Firing has the odd numbers. A receiver that has heard of it needs the end too.
-    if (!isUndelivered(alert) || delivered % 2 === 1) return alert
-    const overlaps = (other: Alert): boolean =>
-      (other.endMs ?? Number.POSITIVE_INFINITY) >= startMs &&
-      other.startMs <= (alert.endMs ?? Number.POSITIVE_INFINITY)
-    if (!cutOff.some((other) => other.nodeId === minority && overlaps(other))) return alert
-    const ended = sequence + (sequence % 2)
-    return { ...alert, sequence: ended, delivered: ended, endMs: startMs }
-  })
+/**
+ * To a node that is cut off, all others seem dead. Withdraws what it could not send, if that began after a time since which
+ * the site is known to have had its majority.
+ */
+export function withdrawn(alerts: readonly Alert[], sinceMs: number): readonly Alert[] {
+  return alerts
+    .filter(
+      (alert) =>
+        alert.minority !== '' && alert.startMs >= sinceMs && isUndelivered(alert) && !firesAtReceiver(alert),
+    )
+    .map((alert) => {
+      const sequence = alert.sequence + Number(isFiring(alert))
+      return { ...alert, sequence, delivered: sequence, endMs: alert.startMs }
+    })
 }
 
 /** Among equals, an older alert that fires keeps its place: otherwise it would fire anew, and push out another. */

@@ -56,6 +56,18 @@ export class Peers {
     )
   }
 
+  get active(): readonly Peer[] {
+    return this.all.filter(({ state }) => state.activeSinceMs !== null)
+  }
+
+  /** The one that has run longest, because a node that keeps restarting would never see a problem last. */
+  get watcher(): NodeId | undefined {
+    const lacksMajority = ({ state }: Peer): number => Number(state.majoritySinceMs === null)
+    return this.active.toSorted(
+      (a, b) => lacksMajority(a) - lacksMajority(b) || a.state.activeSinceMs! - b.state.activeSinceMs!,
+    )[0]?.nodeId
+  }
+
   async refresh(onState: (state: AlertState) => void): Promise<void> {
     const { glance, self, observer, time } = this.#init
     const ask = async (nodeId: NodeId): Promise<void> => {

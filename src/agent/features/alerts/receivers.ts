@@ -5,13 +5,11 @@ import { namingProxy, outboundAgent, unreached } from '../../../system/outbound.
 import { bodyStart, reasonIn, Refusal } from '../../../system/refusal.ts'
 import { timeout } from '../../../system/time.ts'
 import type { Uses } from '../../runtime/feature.ts'
-import { formats, type Notification, type Payload } from './formats.ts'
+import { formats, type Notification, type Payload, skewMsMax } from './formats.ts'
 import type { Alert } from './wire.ts'
 
 /** For a whole request, however slowly its response trickles. */
 export const requestMs = 20_000
-
-const skewMsMax = 60_000
 
 type ReceiversInit = Uses<'time' | 'signal' | 'proxyEnvironment'> & Pick<Notification, 'site' | 'siteId'>
 

@@ -24,6 +24,7 @@ export const stalls: readonly string[] = [
   'ServerCannot',
   'SomeCannot',
   'CheckFails',
+  'TagMovedBack',
 ] satisfies ReasonOf<'RolledOut'>[]
 
 const warning = (name: string, scope: Rule['scope']): Rule<never> => ({ name, severity: 'warning', scope })
@@ -37,7 +38,7 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   EtcdWritable: critical('EtcdNotWritable', 'node'),
   EtcdRedundant: { ...warning('EtcdNotRedundant', 'site'), except: ['NoSpare'], isSymptom: true },
   NoFork: critical('ClusterForked', 'site'),
-  K3sReady: { ...critical('K3sNotReady', 'node'), except: ['K3sOff'], isSymptom: true },
+  K3sReady: { ...critical('K3sNotReady', 'node'), isSymptom: true },
   PodsStart: podsFailing,
   ServicesReachable: podsFailing,
   DnsResolves: podsFailing,

@@ -73,7 +73,7 @@ export class Sender implements Controller {
     const { peers, target, self } = this.#init
     const failedAt = ({ state, offsetMs }: Peer): number =>
       (state[target]?.failedAt ?? Number.NEGATIVE_INFINITY) + offsetMs
-    const active = peers.all.filter(({ state }) => state.isActive)
+    const { active } = peers
     const earliest = Math.min(...active.map(failedAt))
     // Nodes that failed at the same moment must agree, although each sees the other's time a little late.
     return active.find((peer) => failedAt(peer) <= earliest + retries.firstMs / 2)?.nodeId === self

@@ -1,5 +1,5 @@
 import type { AlertItem } from '../../../api/alert-resources.ts'
-import { boolean, type Codec, integer, list, nullable, oneOf, struct } from '../../../core/model/codec.ts'
+import { type Codec, integer, list, nullable, oneOf, struct } from '../../../core/model/codec.ts'
 import { codeCodec, lineCodec, sentenceLengthMax, timeCodec, wordLengthMax } from '../site/limits.ts'
 
 // What alerting nodes tell each other. Each also keeps the alerts in alerts.json.
@@ -42,8 +42,10 @@ export interface Attempt {
 
 export interface AlertState {
   readonly now: number
-  /** Whether the others can leave the work to this node. */
-  readonly isActive: boolean
+  /** Since when, on its wall clock, the others can leave the work to this node; null: they cannot. */
+  readonly activeSinceMs: number | null
+  /** The same for how long it has reached a majority of the voters. */
+  readonly majoritySinceMs: number | null
   readonly alerts: readonly Alert[]
   readonly webhook: Attempt | null
   readonly heartbeat: Attempt | null
@@ -84,7 +86,8 @@ const attempt = nullable(
 
 export const alertStateCodec: Codec<AlertState> = struct({
   now: integer(),
-  isActive: boolean,
+  activeSinceMs: nullable(timeCodec),
+  majoritySinceMs: nullable(timeCodec),
   alerts: alertsCodec,
   webhook: attempt,
   heartbeat: attempt,
