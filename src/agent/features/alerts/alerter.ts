@@ -133,7 +133,7 @@ export class Alerter implements Controller {
     return { apiVersion, kind: 'AlertList', items, faults: this.#faults() }
   }
 
-  /** Sends from this node, whoever's turn it is. */
+  /** Sends from this node, even if another one is the sender. */
   async test(node: string): Promise<AlertTest> {
     const { config, receivers, time } = this.#init
     const attempts = [
