@@ -23,6 +23,7 @@ import type { Release } from '../../src/core/model/rollout.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
 import type { ChunkExchange } from '../../src/core/ports.ts'
+import { JsonCache } from '../../src/system/json-cache.ts'
 import { sha256 } from '../../src/system/sha256.ts'
 
 // Production backup controllers with real keys and files. The plan, the network, etcd and time are played.
@@ -184,6 +185,7 @@ export class BackupSite implements AsyncDisposable {
     node.backups = new BackupController({
       signal,
       files: node.files,
+      offsiteRetry: new JsonCache(join(node.root, 'offsite-retry.json')),
       crypto: node.crypto,
       distribution: {
         snapshot: async () =>

@@ -43,6 +43,8 @@ it('lets no text become a mention or a link in a chat', async () => {
     '&lt;!channel&gt; 店: DiskFull (&lt;http://a|b&gt; @\u200Ball [c]\u200B(d) &amp;lt;)',
   )
   expect(requests).toMatchObject([{ body: { text, mrkdwn: false } }])
+  await receiversAt(`http://${host}`, 'slack').notify([{ ...alertOn('h1'), message: '<'.repeat(900) }])
+  expect(requests[1]).toMatchObject({ body: { text: expect.stringMatching(/^[^]{1900,1998};…$/) } })
 })
 
 it.each([

@@ -302,6 +302,9 @@ describe('a trial restore', () => {
 
 it('an off-site directory gets the same file once it exists, and only backups are pruned there', async () => {
   await using site = await started(1, 1, '/share')
+  await site.stop(site.node(0))
+  site.start(site.node(0))
+  await site.pass()
   const { backups, root, files } = site.node(0)
   expect(backups.condition).toMatchObject({
     reason: 'OffsiteFailed',

@@ -25,6 +25,7 @@ export const skewMsMax = 60_000
 
 /** Discord takes 2000 characters, Slack 4000, and ntfy 4096 bytes. The title needs room too. */
 const textBytesMax = 1_700
+const slackLengthMax = 2_000
 
 /** Alertmanager ends an alert at this time, which must not happen merely because the site has fallen silent. */
 const leaseMs = 30 * 86_400_000
@@ -62,7 +63,15 @@ export const formats: Readonly<Record<AlertsConfig['format'], (notification: Not
       .replaceAll('>', '&gt;')
       // Mattermost and Discord take this format, and would find mentions and links in any text.
       .replaceAll(/(?<!\w)@|\](?=\()/g, '$&\u200B')
-    return json({ text, mrkdwn: false, unfurl_links: false, unfurl_media: false })
+    // Escaping makes it longer, and a receiver that refuses a message would refuse it forever.
+    const fitting =
+      text.length <= slackLengthMax
+        ? text
+        : `${text
+            .slice(0, slackLengthMax - 1)
+            .replace(/&\w*$/, '')
+            .toWellFormed()}…`
+    return json({ text: fitting, mrkdwn: false, unfurl_links: false, unfurl_media: false })
   },
   alertmanager: ({ site, siteId, alerts, nowMs, skewMs }) =>
     json(

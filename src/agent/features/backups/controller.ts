@@ -26,7 +26,7 @@ import type { SealerInit } from './sealer.ts'
 import { causeOf, failed, noOperator, Sealer } from './sealer.ts'
 import { contextOf, SituationTracker } from './situation.ts'
 import { itemOf, notFound, Sources } from './sources.ts'
-import type { Situation } from './taker.ts'
+import type { Situation, TakerInit } from './taker.ts'
 import { Taker } from './taker.ts'
 import { Trials } from './trials.ts'
 
@@ -44,6 +44,7 @@ const unservedMs: number = 3 * 60_000
 export interface BackupControllerInit
   extends
     Pick<SealerInit, 'state' | 'siteConfig' | 'recoveryKeys' | 'view' | 'crypto'>,
+    Pick<TakerInit, 'offsiteRetry'>,
     Uses<'logger' | 'time' | 'signal' | 'connected' | 'chunks'> {
   readonly files: BackupFiles
   readonly distribution: Pick<Distribution, 'snapshot' | 'rehearse'>
@@ -233,6 +234,7 @@ export class BackupController implements Backups, Controller {
         .load()
         .catch((error: unknown) => logger.warn({ reason: 'BackupLost' }, causeOf(error)))
       await this.#trials.load()
+      await this.#taker.load()
       this.#isLoaded = true
     })()
     return this.#loading

@@ -1,5 +1,7 @@
 import { once } from 'node:events'
+import { join } from 'node:path'
 import { apiVersion, type BackupData, type BackupEvent } from '../../../api/resources.ts'
+import { JsonCache } from '../../../system/json-cache.ts'
 import type { Time } from '../../../system/time.ts'
 import { streamLines } from '../../api/respond.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
@@ -16,6 +18,7 @@ export function backupsFeature(
   const service = new BackupController({
     ...context,
     files: context.backupFiles,
+    offsiteRetry: new JsonCache(join(context.root, context.config.stateDirectory, 'offsite-retry.json')),
     state: context.store,
     view: context.glance,
     siteConfig: () => token.siteConfig(),

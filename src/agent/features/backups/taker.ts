@@ -10,6 +10,7 @@ import {
 } from '../../../core/backups/schedule.ts'
 import type { ShownBackups } from '../../../core/backups/shown.ts'
 import { faultText } from '../../../core/backups/shown.ts'
+import type { JsonCache } from '../../../system/json-cache.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { Holdings } from './holdings.ts'
 import { Job } from './job.ts'
@@ -27,6 +28,8 @@ export interface TakerInit extends Uses<'logger' | 'now' | 'signal'> {
   readonly holdings: Holdings
   readonly trials: Pick<Trials, 'run'>
   readonly files: Pick<BackupFiles, 'store' | 'copyOffsite'>
+  /** The backup whose off-site copy has failed. A restart must not pass for a cure. */
+  readonly offsiteRetry?: JsonCache<{ readonly id?: string; readonly fault?: string }>
   /** Undefined unless the cluster is active. */
   readonly situation: () => Situation | undefined
 }
@@ -81,6 +84,13 @@ export class Taker {
 
   get shown(): Pick<ShownBackups, 'answer' | 'fault' | 'offsiteFault'> {
     return this.#shown
+  }
+
+  async load(): Promise<void> {
+    const { files, offsiteRetry } = this.#init
+    const { id, fault } = (await offsiteRetry?.load()) ?? {}
+    this.#toCopy = files.store.all.find((backup) => backup.id === id)
+    if (this.#toCopy !== undefined) this.#show({ offsiteFault: fault })
   }
 
   /** Resolves when the work under way has ended. */
@@ -146,14 +156,17 @@ export class Taker {
   }
 
   async #copyOffsite(context: RetentionContext): Promise<void> {
-    const { files, holdings, signal, now } = this.#init
+    const { files, holdings, signal, now, offsiteRetry } = this.#init
     const backup = this.#toCopy!
     try {
       if (files.store.all.includes(backup)) await files.copyOffsite?.(holdings.use(backup), context, signal)
     } catch (error) {
-      this.#show({ offsiteFault: faultText(causeOf(error)) })
+      const fault = faultText(causeOf(error))
+      this.#show({ offsiteFault: fault })
+      if (!signal.aborted) await offsiteRetry?.save({ id: backup.id, fault })
       throw error
     }
+    if (this.#shown.offsiteFault !== undefined) await offsiteRetry?.save({})
     this.#offsiteAt = now()
     if (this.#toCopy === backup) this.#toCopy = undefined
     this.#show({ offsiteFault: undefined })
