@@ -20,6 +20,7 @@ const alone = [
   'app-faults',
   'pods',
   'broken-pods',
+  'site-address',
   'volumes',
   'whole',
 ].map(fileOf)

@@ -1,7 +1,7 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|alerts|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|image-first|iso|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|address|alerts|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|image-first|iso|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
-// Measured only on request, as root: `site`, `alerts`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`), `application`, `app-transfer` and `app-apply`, which alone use `--k3s`; `image`,
+// Measured only on request, as root: `site`, `address`, `alerts`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`), `application`, `app-transfer` and `app-apply`, which alone use `--k3s`; `image`,
 // `image-first`, `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
 // `registry`, which needs docker-registry and skopeo; `reflinks` (of `--gigabytes`), which needs xfsprogs.
@@ -12,6 +12,7 @@ import { spawnSync } from 'node:child_process'
 import os from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { measureAddress } from './bench/address.ts'
 import { measureAlerts } from './bench/alerts.ts'
 import { measureAppApply, measureAppTransfer } from './bench/app-release.ts'
 import { measureApplication } from './bench/application.ts'
@@ -45,6 +46,7 @@ import { type Release, releasedProgram, releasedSource } from '../test/lab/suppo
 const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as const
 const measurements = [
   ...always,
+  'address',
   'site',
   'alerts',
   'overlay',
@@ -102,6 +104,7 @@ if (isWanted('start')) await measureStart()
 if (isWanted('core')) figures.push(...measureCore(runs, [100]), ...measureCore(1, [1_000]).slice(-1))
 if (isWanted('simulator')) figures.push(...measureSimulator(runs))
 await measureClusters()
+if (isWanted('address')) figures.push(...(await measureAddress(runs, bundle)))
 if (isWanted('site')) figures.push(...(await measureSite(runs, bundle, idleSeconds)))
 if (isWanted('alerts')) figures.push(...(await measureAlerts(runs, bundle)))
 if (isWanted('overlay'))

@@ -15,6 +15,7 @@ import { podsFeature } from './features/pods/index.ts'
 import { releasesFeature } from './features/releases/index.ts'
 import { rolloutObjectFeature } from './features/rollout-object/index.ts'
 import { RolloutWatch } from './features/rollout-object/watch.ts'
+import { servicesFeature } from './features/services/index.ts'
 import { siteFeature } from './features/site/index.ts'
 import { statusFeature } from './features/status/index.ts'
 import { tokenFeature } from './features/token/index.ts'
@@ -77,6 +78,10 @@ export async function createFeatures(context: Context): Promise<Features> {
   board.report('app', apps.operations)
   board.report('volume', volumes.operations)
   const site = siteFeature(context, events, encryption, apps.items)
+  const services =
+    config.k3s.enabled && context.servicePorts
+      ? await servicesFeature(context, context.servicePorts, site.observer)
+      : undefined
   const features = assemble([
     clock,
     apiAddress,
@@ -86,6 +91,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     hasManifests && (await import('./features/manifests/index.ts')).manifestsFeature(context),
     nodes,
     pods,
+    services,
     releases,
     apps,
     isWitness && (await import('./features/witness/index.ts')).witnessFeature(context),
@@ -100,7 +106,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     site,
     await alertsFeature(context, site.observer),
     clusterFeature(context, events),
-    statusFeature(context, events, apiAddress),
+    statusFeature(context, events, apiAddress, services),
     config.metrics &&
       (await import('./features/metrics/index.ts')).metricsFeature(context, clock, events, volumes),
   ])

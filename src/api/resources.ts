@@ -81,6 +81,18 @@ export interface StatusResource extends Resource<'Status'> {
         readonly holder: string
       }
     | undefined
+  /** Where the LAN reaches the site's applications. Omitted on a witness, and until the cluster is active. */
+  readonly applications?:
+    | {
+        /** Such as `shop.local`; empty if the site has no name, or it is taken. */
+        readonly name: string
+        readonly address: string
+        /** Whether that is `muster.address`, and not the address of a node. */
+        readonly fixed: boolean
+        /** Of Ingresses and LoadBalancer Services. A port that may not speak HTTP is `HOST:PORT`. */
+        readonly urls: readonly string[]
+      }
+    | undefined
   /** The current rollout and this node's progress. Omitted if there is no rollout. */
   readonly rollout?: OwnRollout
 }

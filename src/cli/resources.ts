@@ -14,6 +14,7 @@ import type {
   VolumeItem,
   VolumeList,
 } from '../api/site-resources.ts'
+import { applicationsText } from '../terminal/applications-text.ts'
 import { roleText } from '../terminal/role-text.ts'
 import { retryText } from '../client/goals.ts'
 import type { Condition, Waiting } from '../core/model/condition.ts'
@@ -181,6 +182,7 @@ export function statusText(status: StatusResource, view: TableView): string {
       'Nodes',
       `${status.members.alive} of ${status.members.known} alive, ${status.peers.connected} connected`,
     ],
+    ...(status.applications?.urls.length ? [['Apps', applicationsText(status.applications)] as const] : []),
     ...(status.apiAddress === undefined ? [] : [['API', apiAddressText(status.apiAddress)] as const]),
     ...status.conditions.flatMap(({ type, status: state, message }) =>
       type === 'BackedUp' && state !== 'false' ? [['Backup', message] as const] : [],

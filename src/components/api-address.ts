@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { createApiAddress } from '../adapters/api-address/keepalived.ts'
+import { createApiAddress } from '../adapters/virtual-ip/api-address.ts'
 import { KubeApi } from '../adapters/k3s/kube-api.ts'
 import { layoutUnder } from '../adapters/k3s/layout.ts'
 import { askLocal } from '../adapters/k3s/local-https.ts'

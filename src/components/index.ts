@@ -33,6 +33,7 @@ import { openSubnetwork } from './subnetwork.ts'
 import { k3sWhereAllowed } from './without-k3s.ts'
 import { judgeK3sFiles } from '../config/foreign-k3s.ts'
 import type { AgentConfig } from '../config/index.ts'
+import { virtualIpsOf } from '../config/site-address.ts'
 import { birthDigest } from '../core/identity/birth.ts'
 import { bootCodec, nextBoot } from '../core/identity/boot.ts'
 import type { BootRecord } from '../core/identity/boot.ts'
@@ -51,6 +52,7 @@ import { announce, levelOf } from '../core/model/level.ts'
 import type { OverlayState } from '../core/overlay/intent.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
 import { type RelayAddress, relayName, splitRelays } from '../core/model/relay.ts'
+import type { ServicePorts } from '../core/model/service-ports.ts'
 import type { SiteExchange } from '../core/model/site-ports.ts'
 import type { ClockExchange, DateRepair, WallClock } from '../core/model/time-ports.ts'
 import { certifiedHeaderCodec, certifiedPlanCodec } from '../core/model/wire.ts'
@@ -78,6 +80,7 @@ import { createDataPlane, type ForwarderInit } from './data-plane.ts'
 import { createKubernetes, type Kubernetes, readNodeFlags } from './kubernetes.ts'
 import { type OpenPublished, publishedImages } from './registry.ts'
 import { isInstalled, safeLevel } from './safe-level.ts'
+import { createServicePorts } from './services.ts'
 import type { VolumePorts } from './volumes.ts'
 
 /** What `createComponents` needs. */
@@ -153,6 +156,8 @@ export interface Components {
   readonly run: RunProgram
   /** Undefined if none is configured. */
   readonly apiAddress: ApiAddress | undefined
+  /** Left out: this machine has no LAN to offer Services to. */
+  readonly servicePorts?: ServicePorts
   readonly notifier: ServiceNotifier
   readonly self: NodeId
   readonly facts: NodeFacts
@@ -281,7 +286,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
       discovery: config.discovery,
       protocolVersion,
       excludeDevices: [overlayDeviceName],
-      sharedAddresses: config.k3s.apiAddress === undefined ? [] : [config.k3s.apiAddress.address],
+      sharedAddresses: virtualIpsOf(config),
     }
     const subnetwork = await openSubnetwork({
       configured: config.subnetwork,
@@ -425,6 +430,10 @@ export async function createComponents(init: ComponentsInit): Promise<Components
           config.k3s.apiAddress,
           root,
         ),
+      servicePorts: await createServicePorts(
+        { services, exec: runProgram },
+        { config, root, networkId: keys.networkId, self },
+      ),
       notifier: createServiceNotifier(),
       self,
       facts,

@@ -19,6 +19,7 @@ import { recordLabel } from '../apps/places.ts'
 import { defaults } from '../config/defaults.ts'
 import { k3sValuesIn } from '../config/foreign-k3s.ts'
 import type { AgentConfig } from '../config/index.ts'
+import { virtualIpsOf } from '../config/site-address.ts'
 import type { K3sRole } from '../core/k3s/types.ts'
 import { fieldsOf, itemsOf } from '../core/model/json.ts'
 import type { NameService } from '../core/model/node-names.ts'
@@ -54,7 +55,7 @@ export interface Kubernetes {
 }
 
 /** @param root prefix of all paths; empty on a machine */
-export function createKubernetes(root: string, { k3s }: AgentConfig): Kubernetes {
+export function createKubernetes(root: string, config: AgentConfig): Kubernetes {
   const layout = layoutUnder(root)
   const api = new KubeApi(layout, '127.0.0.1')
   return {
@@ -79,8 +80,8 @@ export function createKubernetes(root: string, { k3s }: AgentConfig): Kubernetes
     externalIp: new ExternalIp({
       api,
       readLinks,
-      configured: k3s.externalIp,
-      sharedAddress: k3s.apiAddress?.address,
+      configured: config.k3s.externalIp,
+      virtualIps: virtualIpsOf(config),
     }),
     syncUpstreamDns: async ({ name, spec }) => {
       const dns = new UpstreamDns(root, () => readFlags(root))

@@ -61,6 +61,10 @@ export interface AgentConfig {
   /** Left out: no off-site copies. */
   readonly backup?: BackupConfig
   readonly volumes?: VolumeSettings
+  /** The virtual IP of the applications. */
+  readonly siteAddress?: ApiAddressConfig
+  /** Without `.local`, or `none`. Left out: the name in the token. */
+  readonly mdnsName?: string
   /** Left out: this node sends no alerts. */
   readonly alerts?: AlertsConfig
   /** Left out: no metrics are served. */
@@ -109,6 +113,8 @@ export interface K3sConfig {
   readonly checksPods?: boolean
   /** The virtual IP of the API, held by one of the servers; undefined: none is configured. */
   readonly apiAddress: ApiAddressConfig | undefined
+  /** Left out: true. */
+  readonly hasServiceFailover?: boolean
   /** Networks that may reach this node's API and kubelet, besides the cluster; undefined: unrestricted. */
   readonly apiFrom: readonly string[] | undefined
   /** Networks that may be routed to pods, services and the overlay through this node; left out: none. */

@@ -5,7 +5,7 @@ import type { OwnK3sBlock } from './schema/muster.ts'
 import type { Stated, Statements } from './statements.ts'
 import { agreed, stated } from './statements.ts'
 
-/** The virtual IP of the Kubernetes API, held by one of the servers. */
+/** A virtual IP: that of the Kubernetes API, or the site address. */
 export interface ApiAddressConfig {
   readonly address: string
   /** Prefix length of its subnet; undefined: it is in the same subnet as the nodes. */
@@ -48,17 +48,11 @@ export function readApiAddress(
     )
   if (configured === undefined) return { config: undefined, name: '', path: '' }
   const { path, value } = configured
-  const [address = '', bitsText] = value.split('/')
-  if (parseAddress(address) !== undefined && (bitsText === undefined || parsePrefix(value) !== undefined)) {
-    const bits = bitsText === undefined ? undefined : Number(bitsText)
-    return { config: { address, bits, device: device?.value, ...vrrp }, name: address, path }
-  }
+  const parts = splitAddress(value)
+  if (parts !== undefined)
+    return { config: { ...parts, device: device?.value, ...vrrp }, name: parts.address, path }
   if (path === 'muster.k3s.api_address') {
-    statements.error(
-      path,
-      'is not an IP address',
-      "Use a free address in the nodes' subnet, such as `192.0.2.10`.",
-    )
+    notAnAddress(path, statements)
     return { config: undefined, name: '', path }
   }
   statements.warning(
@@ -67,6 +61,22 @@ export function readApiAddress(
     'Use the IP address that the name resolves to.',
   )
   return { config: undefined, name: value, path }
+}
+
+/** Reads an address, with or without a prefix length. */
+export function splitAddress(text: string): Pick<ApiAddressConfig, 'address' | 'bits'> | undefined {
+  const [address = '', bits] = text.split('/')
+  if (parseAddress(address) === undefined || (bits !== undefined && parsePrefix(text) === undefined))
+    return undefined
+  return { address, bits: bits === undefined ? undefined : Number(bits) }
+}
+
+export function notAnAddress(path: string, statements: Statements): void {
+  statements.error(
+    path,
+    'is not an IP address',
+    "Use a free address in the nodes' subnet, such as `192.0.2.10`.",
+  )
 }
 
 /** Ranges that cannot contain a virtual IP. */
@@ -82,7 +92,7 @@ const unusable = [
 
 /** Rejects an address in a range that cannot be the nodes' subnet. */
 export function checkApiAddress(
-  { config, path }: ApiAddressReading,
+  { config, path }: Omit<ApiAddressReading, 'name'>,
   { addresses, k3s }: ClusterSpec,
   statements: Statements,
 ): void {

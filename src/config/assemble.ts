@@ -27,6 +27,7 @@ import type { MusterBlock, TimerKey } from './schema/muster.ts'
 import type { RootBlock } from './schema/root.ts'
 import { readMachine } from './machine.ts'
 import type { Reader } from './machine.ts'
+import { readMdnsName, readSiteAddress } from './site-address.ts'
 import type { Stated, Statements } from './statements.ts'
 import { agreed, stated } from './statements.ts'
 import { faultOfHostname } from './template.ts'
@@ -96,6 +97,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
       externalIp: readExternalIp(own.k3s?.external_ip, statements),
       ...(own.k3s?.evict_after === undefined ? {} : { evictAfterMs: durationMs(own.k3s.evict_after) }),
       ...(own.k3s?.pod_checks === undefined ? {} : { checksPods: own.k3s.pod_checks }),
+      ...(own.k3s?.service_failover === false ? { hasServiceFailover: false } : {}),
       apiAddress: apiAddress.config,
       apiFrom: readApiFrom(own.k3s?.api_from, apiAddress.config, spec.k3s, statements),
       ...readRoutedFrom(own.k3s?.routed_from, statements),
@@ -105,6 +107,8 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     ...readBackup(own.backup, statements),
     ...readVolumes(own.volumes),
     ...readAlerts(own.alerts, statements),
+    ...readSiteAddress(own, apiAddress.config, spec, statements),
+    ...readMdnsName(own, statements),
     ...readMetrics(own, statements),
     ...(own.set_clock === undefined ? {} : { setClock: own.set_clock }),
     stateDirectory: readFixedPath('state_directory', own, statements, reader),

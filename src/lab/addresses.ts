@@ -37,3 +37,6 @@ export function address6Of(index: number): string {
 export function macOf(index: number): string {
   return `02:77:00:00:00:${index.toString(16).padStart(2, '0')}`
 }
+
+/** A free address of the lab's link, for `muster.address`. */
+export const siteAddress = '10.77.0.251'

@@ -6,6 +6,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { siteAddress } from '../../src/lab/addresses.ts'
 import { clearLab } from '../../src/lab/down.ts'
 import { systemdOf } from '../../src/lab/os/host.ts'
 import { hostOf, labHome } from '../../src/lab/state.ts'
@@ -17,6 +18,7 @@ import { realK3s } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import {
   answerTo,
+  checkName,
   checkRows,
   committedRows,
   moreRows,
@@ -41,7 +43,9 @@ beforeAll(async () => {
   else if (labHome.load(kept) !== undefined) return
   await owner.install()
   for (const version of ['1.0.0', '1.1.0']) await owner.buildBase(version)
-  await owner.run('muster init shop --machines 3 --ssh-key id.pub --erase ask --base 1.0.0/muster.base')
+  await owner.run(
+    'muster init shop --machines 3 --ssh-key id.pub --erase ask --address 192.0.2.20 --base 1.0.0/muster.base',
+  )
   for (const version of ['1.0.0', '2.0.0']) {
     writeLedger(join(owner.home, 'shop/ledger'), version)
     await owner.run('cd shop; muster app build ledger')
@@ -64,6 +68,9 @@ scenario('the ISO comes up serving its application', async () => {
   await whileWriting(owner.lab, () => answerTo(owner.lab, '/', /^1\.0\.0$/))
   await expect.poll(() => muster('app status'), patience).toMatch(/ledger .* running/)
   expect(await versions()).toEqual(['1.0.0', '1.0.0', '1.0.0'])
+  await expect
+    .poll(() => muster('app status 2>&1'), patience)
+    .toContain(`answer at http://shop.local, shop.local:8090 (${siteAddress})`)
 })
 
 scenario('a new release', async () => {
@@ -182,6 +189,7 @@ function scenario(title: string, play: () => Promise<void>): void {
     await play()
     expect((await lab.await('ready', { timeoutMs: patience.timeout })).lacking).toEqual([])
     await checkRows(lab)
+    await checkName(lab)
     for (const host of hosts) expect(await failuresOn(host), host).toEqual([])
     const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0).padStart(5)
     process.stdout.write(`${seconds} s  ${title}; ${committedRows(lab).length} rows\n`)

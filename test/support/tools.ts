@@ -12,6 +12,7 @@ type Packages = Readonly<Record<string, string>>
 export const testPackages: Packages = {
   age: 'age',
   attr: 'setfattr',
+  'avahi-daemon': 'avahi-daemon',
   binutils: 'objcopy',
   'busybox-static': '/usr/share/doc/busybox-static',
   bzip2: 'bzip2',

@@ -1,6 +1,7 @@
 import type { NetworkInterfaceInfo } from 'node:os'
 import { networkInterfaces } from 'node:os'
 import type { K3sSpec } from '../../core/model/spec.ts'
+import { isVirtualLink } from '../../core/overlay/container-links.ts'
 import { readIfThere } from '../../system/files.ts'
 import type { KubeAnswer, KubeApi } from './kube-api.ts'
 import type { KubeObject } from './kube-objects.ts'
@@ -10,10 +11,6 @@ import { listAll } from './kube-objects.ts'
 const k3sKey = 'k3s.io/external-ip'
 /** What muster last wrote there. Any other value is the user's. */
 const ownKey = 'muster/external-ip'
-
-/** Links that lead to no LAN. */
-const virtualLink =
-  /^(lo$|muster|cni|flannel|veth|kube-|docker|br-[0-9a-f]{12}|virbr|cali|cilium|lxc|tun|wg|tailscale|nodelocaldns|vxlan)/
 
 /** With the first, k3s would leave the overlay for external IPs. With the second, something else manages them. */
 const excludingFlags = ['flannel-external-ip', 'disable-cloud-controller']
@@ -35,8 +32,8 @@ export interface ExternalIpInit {
   readonly readLinks: () => Promise<Links>
   /** `muster.k3s.external_ip`. An address there goes to k3s as a flag. */
   readonly configured: string
-  /** The virtual IP of the API, which moves between servers. */
-  readonly sharedAddress: string | undefined
+  /** These move between nodes. */
+  readonly virtualIps: readonly string[]
 }
 
 /**
@@ -76,16 +73,16 @@ export class ExternalIp {
 
   /** Undefined: leave it as it is. */
   async #wanted({ serverArgs, clusterCidr }: K3sSpec): Promise<readonly string[] | undefined> {
-    const { configured, sharedAddress } = this.#init
+    const { configured, virtualIps } = this.#init
     if (configured === 'none') return []
     if (configured !== '' || excludingFlags.some((flag) => Object.hasOwn(serverArgs, flag))) return undefined
     const { addresses, routes } = await this.#init.readLinks()
     // The kernel lists default routes by their metric.
     const uplinks = [...routes.matchAll(/^(\S+)\s+0{8}\s/gm)].map(([, link = '']) => link)
     const usable = [...uplinks, ...Object.keys(addresses)]
-      .filter((link) => !virtualLink.test(link))
+      .filter((link) => !isVirtualLink(link))
       .flatMap((link) => addresses[link] ?? [])
-      .filter(({ address }) => address !== sharedAddress && !/^(169\.254\.|fe80:)/.test(address))
+      .filter(({ address }) => !virtualIps.includes(address) && !/^(169\.254\.|fe80:)/.test(address))
     const [first4, first6] = ['IPv4', 'IPv6'].map(
       (one) => usable.find(({ family }) => family === one)?.address,
     )

@@ -56,6 +56,7 @@ export function presentStatus(
   view: NodeView,
   status: NodeStatus,
   apiAddress?: StatusResource['apiAddress'],
+  applications?: StatusResource['applications'],
 ): StatusResource {
   const { assignment } = status
   const rollout = ownRollout({ plan: view.chain.newest, view: view.membership })
@@ -89,6 +90,7 @@ export function presentStatus(
     waiting: status.waiting.map((wait) => ({ ...wait, missing: wait.missing.map((id) => named(view, id)) })),
     conditions: status.conditions,
     ...(apiAddress === undefined ? {} : { apiAddress }),
+    ...(applications === undefined ? {} : { applications }),
     ...(rollout === undefined ? {} : { rollout }),
   }
 }

@@ -11,6 +11,7 @@ import { type Column, formatTable, type TableView } from '../../terminal/table.t
 import { clientOf, optionsOf } from '../agent-access.ts'
 import type { Invocation } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
+import { addressLine } from './address.ts'
 import { appOptionsOf } from './options.ts'
 
 export async function change(
@@ -58,6 +59,7 @@ export async function status(invocation: Invocation): Promise<ExitCode> {
     invocation.terminal.stderr.write('warning: no server responds, so this is what the node heard last\n')
   else if (name !== undefined && items.length === 0) throw unknownApp(name, list)
   await printApps(invocation, { ...list, items })
+  if (items.some(({ running }) => running)) invocation.terminal.stderr.write(await addressLine(invocation))
   if (items.some(({ step }) => step === 'failed')) return 1
   return list.source === 'cluster' && items.every(({ step }) => isFinal(step)) ? 0 : 3
 }

@@ -56,6 +56,7 @@ export const newSiteFlags: Readonly<Record<string, Flag>> = {
     choices: ['ask', 'always'],
     summary: 'erase a disk with another system (in a script, ask)',
   },
+  address: { type: 'string', value: 'IP', summary: 'a free address on the LAN for the applications' },
   'api-address': {
     type: 'string',
     value: 'IP',
@@ -199,6 +200,7 @@ export async function draftSite(invocation: Invocation, asker: Pick<Asker, 'ask'
     method,
     isEncrypted,
     erases,
+    address: flags.text('address'),
     apiAddress: flags.text('api-address'),
     alerts,
   })
@@ -265,6 +267,7 @@ interface Site {
   readonly method: InstallMethod
   readonly isEncrypted: boolean
   readonly erases: boolean
+  readonly address: string | undefined
   readonly apiAddress: string | undefined
   /** The lines of `muster.alerts`. */
   readonly alerts: string
@@ -281,6 +284,7 @@ function siteText({
   method,
   isEncrypted,
   erases,
+  address,
   apiAddress,
   alerts,
 }: Site): string {
@@ -319,7 +323,7 @@ ${method === 'iso' ? system : ''}muster:
   voucher: ${voucher}
   # Number of servers (control-plane nodes).
   control_plane: ${machines < 3 ? 1 : 3}
-${alerts && `  alerts:   # docs/guides/alerts.md\n${alerts}`}${k3s && `  k3s:\n${k3s}`}`
+${address === undefined ? '' : `  address: ${JSON.stringify(address)}   # docs/guides/address.md\n`}${alerts && `  alerts:   # docs/guides/alerts.md\n${alerts}`}${k3s && `  k3s:\n${k3s}`}`
 }
 
 /** A larger pod network, unless the default one lets the site double. The overlay's default has room for any site. */

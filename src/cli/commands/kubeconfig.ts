@@ -59,6 +59,8 @@ The client certificate is valid for at most a year; its expiry date goes to stde
     if (flags.isSet('merge') || (site !== undefined && flags.isSet('wait')))
       await (await import('../merge-kubeconfig.ts')).mergeSiteKubeconfig(invocation, kubeconfig)
     else terminal.stdout.write(kubeconfig)
+    if (flags.isSet('wait'))
+      terminal.stderr.write(await (await import('../apps/address.ts')).addressLine(invocation))
   },
 }
 

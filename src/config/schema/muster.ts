@@ -27,6 +27,7 @@ export interface OwnK3sBlock {
   external_ip?: string | undefined
   evict_after?: string | undefined
   pod_checks?: boolean | undefined
+  service_failover?: boolean | undefined
   api_address?: string | undefined
   api_interface?: string | undefined
   api_vrrp_id?: number | undefined
@@ -110,6 +111,10 @@ export interface MusterBlock {
   k3s?: OwnK3sBlock | undefined
   backup?: BackupBlock | undefined
   volumes?: VolumesBlock | undefined
+  address?: string | undefined
+  address_interface?: string | undefined
+  address_vrrp_id?: number | undefined
+  mdns_name?: string | undefined
   alerts?: AlertsBlock | undefined
   metrics?: { listen?: string | undefined } | undefined
   timers?: { [Key in TimerKey]?: string | undefined } | undefined
@@ -187,6 +192,10 @@ const k3s: z.ZodType<OwnK3sBlock | undefined> = z
     ),
     pod_checks: flag(
       'Whether a node is ready only if it can start a pod that reaches a Service and resolves a name. With `false`, no probe pod runs. Per-node.',
+      true,
+    ),
+    service_failover: flag(
+      'Whether Services avoid the pods of an unreachable node within seconds, also without quorum. Per-node.',
       true,
     ),
     api_address: text(
@@ -287,6 +296,23 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
       7,
       'Number of servers; all other nodes are workers. An even number is rounded down: 4 gives 3 servers, 2 gives 1.',
       defaultSpec.controlPlane,
+    ),
+    address: text(
+      "Virtual IP for the applications: a free address in the nodes' subnet, outside the DHCP range. It fails over within seconds, and needs no quorum. Requires `keepalived`.",
+      '192.0.2.20',
+    ),
+    address_interface: text(
+      'Network interface for `address`. Default: the interface whose subnet contains the address. Per-node.',
+      'eth0',
+    ),
+    address_vrrp_id: whole(
+      1,
+      255,
+      'VRRP id for `address`. It must be unique on the network. Default: derived from the address.',
+    ),
+    mdns_name: text(
+      "The applications answer at NAME.local. With `none`, Ingress hosts are not published either. Default: the site's name, or `none` if `discovery.mdns` is false.",
+      'shop',
     ),
     addresses: z
       .strictObject({

@@ -1293,6 +1293,64 @@ export const conditionCatalogue = {
       { status: 'unknown', reasons: ['NoCertificates'], cause: 'k3s has not run on this machine yet.' },
     ],
   },
+  SiteAddress: {
+    meaning:
+      'Whether this node can hold the [address of the applications](../guides/address.md). Shown only if `muster.address` is set; it never affects readiness.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Here', 'Standby'],
+        cause: 'This node holds the address, or would take it over.',
+      },
+      { status: 'true', reasons: ['OtherNetwork'], cause: 'Only other nodes are in its subnet.' },
+      {
+        status: 'false',
+        reasons: ['NoInterface'],
+        cause: "No network interface of this node is in the address's subnet.",
+        action: "Choose an address in the nodes' subnet, or set `muster.address_interface`.",
+      },
+      {
+        status: 'false',
+        reasons: ['AddressTaken', 'AddressInUse'],
+        cause:
+          "The address is this node's own, or another device uses it. Meanwhile the site's names lead to a node.",
+        action: 'Choose a free address outside the DHCP range.',
+      },
+      {
+        status: 'false',
+        reasons: ['VrrpIdInUse'],
+        cause: 'Another VRRP group on this network uses the same ID.',
+        action: 'Set `muster.address_vrrp_id` to a free ID.',
+      },
+      {
+        status: 'false',
+        reasons: ['KeepalivedMissing', 'KeepalivedFailed', 'NotRoot'],
+        cause: 'keepalived cannot run.',
+        action: 'Install it, read its log, or run the agent as root, as the hint says.',
+      },
+    ],
+  },
+  NamesPublished: {
+    meaning:
+      "Whether the site's [`.local` names](../guides/address.md) lead to it. Shown once there is an Ingress or a LoadBalancer Service; it never affects readiness.",
+    cases: [
+      { status: 'true', reasons: ['Published'], cause: 'This node, or another one, answers for them.' },
+      {
+        status: 'false',
+        reasons: ['NameTaken'],
+        cause:
+          'Another device or site answers for a name. This site takes it about 100 s after that has stopped.',
+        action: "Change `muster.mdns_name` or the Ingress's host, or rename the other one.",
+      },
+      {
+        status: 'false',
+        reasons: ['MdnsFailed'],
+        cause: 'The agent cannot listen for mDNS, usually because another program does not share the port.',
+        action: 'Free UDP port 5353, or set `muster.mdns_name: none`.',
+      },
+      { status: 'unknown', reasons: ['Probing'], cause: 'The node is checking that the names are free.' },
+    ],
+  },
   ApiAddress: {
     meaning:
       'Whether a server holds the virtual IP of the Kubernetes API. Shown only if `muster.k3s.api_address` is set.',

@@ -6,3 +6,11 @@ const containerLink =
 export function isContainerLink(name: string): boolean {
   return containerLink.test(name)
 }
+
+const virtualLink =
+  /^(lo$|muster|cni|flannel|veth|kube-|docker|br-[0-9a-f]{12}|virbr|cali|cilium|lxc|tun|wg|tailscale|nodelocaldns|vxlan)/
+
+/** Whether a network link leads to no LAN: it is of containers, or a tunnel. */
+export function isVirtualLink(name: string): boolean {
+  return virtualLink.test(name)
+}

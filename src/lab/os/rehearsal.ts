@@ -10,6 +10,7 @@ import { signingKey } from '../../os/image/signing.ts'
 import { imageFiles } from '../../os/model/layout.ts'
 import { k3sVersionOf, readUki, ukiHeadBytes } from '../../os/model/uki.ts'
 import { readSavedText } from '../../system/saved-text.ts'
+import { siteAddress } from '../addresses.ts'
 import { type LabK3s, writeScript } from '../host-programs.ts'
 import { rehearsalFiles } from './files.ts'
 import { copyFolder } from './laptop.ts'
@@ -40,6 +41,7 @@ const hardwareKeys = [
   'install.partitions',
   'install.extra-partitions',
   'muster.k3s.api_address',
+  'muster.address_interface',
   'kubevip',
 ]
 
@@ -70,14 +72,16 @@ export function rehearsalOf(site: SiteFolder, imageKeyPath: string): Rehearsal {
   }
 }
 
-/** Removes the keys that a lab host cannot follow. A text without them stays as it is. */
+/** Removes the keys that a lab host cannot follow, and moves the site address into the lab. A text without them stays as it is. */
 export function withoutHardware(text: string): Pick<Rehearsal, 'config' | 'leftOut'> {
   // With this schema every value is text, so `0644` is not written back as `644`.
   const documents = parseAllDocuments(text, { schema: 'failsafe' })
   const leftOut = documents.flatMap((document) =>
     hardwareKeys.filter((key) => document.hasIn(key.split('.')) && document.deleteIn(key.split('.'))),
   )
-  if (leftOut.length === 0) return { config: text, leftOut }
+  const addressed = documents.filter((document) => document.hasIn(['muster', 'address']))
+  for (const document of addressed) document.setIn(['muster', 'address'], siteAddress)
+  if (leftOut.length + addressed.length === 0) return { config: text, leftOut }
   return { config: documents.map((document) => document.toString({ lineWidth: 0 })).join(''), leftOut }
 }
 

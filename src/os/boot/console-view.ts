@@ -2,6 +2,7 @@ import type { MemberItem, StatusResource } from '../../api/resources.ts'
 import { memberRows } from '../../site-view/members.ts'
 import { nodeTable, overviewOf, plainLine } from '../../site-view/screen.ts'
 import type { SiteView } from '../../site-view/view.ts'
+import { applicationsText } from '../../terminal/applications-text.ts'
 import { roleText } from '../../terminal/role-text.ts'
 import { waitingLabel } from '../../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../../core/status/rollout-machine.ts'
@@ -70,6 +71,7 @@ export function consoleScreen(view: ConsoleView, typed = ''): readonly string[] 
     rule,
     ...field('system', systemLine(view)),
     ...field('addresses', view.addresses.length === 0 ? 'none yet' : view.addresses.join(', ')),
+    ...(agent?.applications?.urls.length ? field('apps', applicationsText(agent.applications, 2)) : []),
     ...(view.wifi ? field('wi-fi', view.wifi) : []),
     ...(view.site ? [] : field('machine', machineLine(view))),
     ...view.missing.flatMap((sentence) => field('disk', sentence)),

@@ -52,7 +52,7 @@ it.each<[string, Partial<typeof usual>, string | null | undefined]>([
     return { status: 200, body: path.includes('/nodes/') ? node : pods }
   }
   const readLinks = async () => ({ addresses, routes })
-  await new ExternalIp({ api: { askAsNode }, readLinks, configured, sharedAddress: '192.0.2.10' }).publish(
+  await new ExternalIp({ api: { askAsNode }, readLinks, configured, virtualIps: ['192.0.2.10'] }).publish(
     'h1',
     { ...defaultSpec.k3s, ...spec },
   )

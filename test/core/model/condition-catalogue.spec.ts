@@ -20,7 +20,8 @@ it('has the reasons of a halted k3s and of a refused initial plan', () => {
 })
 
 it.each<readonly [ConditionType, string, RegExp]>([
-  ['ApiAddress', 'adapters/api-address/', /\.ts$/],
+  ['SiteAddress', 'adapters/virtual-ip/', /\.ts$/],
+  ['ApiAddress', 'adapters/virtual-ip/', /\.ts$/],
   // The reasons in node-status.ts are those of a Kubernetes Node.
   ['K3sReady', 'adapters/k3s/', /(?<!node-status)\.ts$/],
   ['Chartered', 'core/consensus/', /^(acceptor|consensus)\.ts$/],

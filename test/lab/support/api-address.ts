@@ -9,13 +9,13 @@ export const apiAddress = '10.77.0.250'
 const probe = fileURLToPath(new URL('../fixtures/api-probe.ts', import.meta.url))
 
 /** Hosts that have the address on their link, whatever their agents say. */
-export async function holdersOf(lab: Lab): Promise<readonly string[]> {
+export async function holdersOf(lab: Lab, address: string = apiAddress): Promise<readonly string[]> {
   const switchedOn = lab.hosts.filter(({ init }) => isAlive(init))
   const listed = await Promise.all(
     switchedOn.map(({ name }) => lab.exec(name, ['ip', '-4', 'address', 'show'])),
   )
   return switchedOn.flatMap(({ name }, index) =>
-    listed[index]!.stdout.includes(`inet ${apiAddress}/`) ? [name] : [],
+    listed[index]!.stdout.includes(`inet ${address}/`) ? [name] : [],
   )
 }
 

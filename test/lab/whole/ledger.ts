@@ -4,10 +4,13 @@ import { join } from 'node:path'
 import { address4Of } from '../../../src/lab/addresses.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import { readIfPossible } from '../../../src/system/files.ts'
+import { startAvahi } from '../../support/avahi.ts'
 import { saveImage, webServer } from '../../support/container-image.ts'
 import { realK3s } from '../../support/site.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { eventually } from '../support/kubernetes.ts'
+import { atGateway } from '../support/registry.ts'
+import { Till } from '../support/till.ts'
 
 // An application that acknowledges a row once it is on its volume, and a client on the LAN that keeps adding rows.
 
@@ -110,4 +113,16 @@ export async function checkRows(lab: Lab): Promise<void> {
   const stored = await storedRows(lab)
   const lost = committed.filter((row) => !stored.has(row))
   assert.equal(lost.length, 0, `${lost.length} of ${committed.length} committed rows are lost`)
+}
+
+/** A computer that has just started finds the application by the site's name. */
+export async function checkName(lab: Lab): Promise<void> {
+  using avahi = await startAvahi(atGateway(lab))
+  const till = new Till(lab, avahi, `http://shop.local:${port}`)
+  await eventually(
+    lab,
+    () => 'shop.local does not answer',
+    120,
+    async () => (await till.get()) || undefined,
+  )
 }

@@ -62,6 +62,8 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   RelaysConnected: warning('RelayUnreachable', 'site'),
   ServersTogether: warning('ServersRelayed', 'site'),
   ApiAddress: { ...warning('ApiAddressFailed', 'site'), isSymptom: true },
+  SiteAddress: warning('SiteAddressFailed', 'site'),
+  NamesPublished: { ...warning('NameNotPublished', 'site'), local: ['MdnsFailed'] },
   AddressFree: warning('AddressConflict', 'node'),
   PodNetworkFree: warning('PodNetworkFull', 'site'),
   UpstreamDnsUsable: warning('UpstreamDnsFailed', 'node'),

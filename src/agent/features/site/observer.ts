@@ -62,6 +62,7 @@ export class SiteObserver {
   #support: Promise<SupportFiles> | undefined
   #eventsWantedAt = Number.NEGATIVE_INFINITY
   #alerts = (): object => ({})
+  #ingresses = (): object => ({})
   #cancelForgetting: (() => void) | undefined
 
   constructor(init: SiteObserverInit) {
@@ -141,6 +142,14 @@ export class SiteObserver {
     this.#alerts = state
   }
 
+  askIngresses<Hosts extends object>(to: NodeId, codec: Codec<Hosts>): Promise<Hosts | NoAnswer> {
+    return this.#exchange.ask({ to, kind: 'ingresses', events: null }, codec)
+  }
+
+  serveIngresses(hosts: () => object): void {
+    this.#ingresses = hosts
+  }
+
   #forget(): void {
     this.#survey.forget()
     this.#events.forget()
@@ -168,6 +177,7 @@ export class SiteObserver {
 
   async #answer({ kind, events }: Question): Promise<object> {
     if (kind === 'alerts') return this.#alerts()
+    if (kind === 'ingresses') return this.#ingresses()
     return kind === 'support' ? this.#ownSupport() : this.#reportBody(events)
   }
 

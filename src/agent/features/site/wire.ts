@@ -45,7 +45,7 @@ export interface Question {
   readonly to: NodeId
   /** Random, so that a signed response cannot be replayed. */
   readonly nonce: Uint8Array
-  readonly kind: 'report' | 'support' | 'alerts'
+  readonly kind: 'report' | 'support' | 'alerts' | 'ingresses'
   /** With a report: at most `limit` events, and only those after this one if the node has it. */
   readonly events: { readonly limit: number; readonly run: string; readonly sequence: number } | null
 }
@@ -57,7 +57,7 @@ export interface Request {
 }
 
 export interface Response {
-  /** A `ReportBody`, `SupportFiles` or an `AlertState`. */
+  /** A `ReportBody`, `SupportFiles`, an `AlertState` or the hosts of Ingresses. */
   readonly body: Uint8Array
   /** Over question and body; empty if the request was not passed on. */
   readonly signature: Signature
@@ -89,7 +89,7 @@ export const requestCodec: Codec<Request> = struct({
   question: struct({
     to: nodeId,
     nonce: bytes(16),
-    kind: oneOf('report', 'support', 'alerts'),
+    kind: oneOf('report', 'support', 'alerts', 'ingresses'),
     events: nullable(struct({ limit: integer(1, sentEntriesMax), run: text(12), sequence: integer() })),
   }),
   hops: integer(0, hopsMax),

@@ -8,6 +8,7 @@ import { openLines } from '../../api/respond.ts'
 import type { Controller, NextPass } from '../../runtime/controller.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import type { ApiAddressFeature } from '../api-address/index.ts'
+import type { ServicesFeature } from '../services/index.ts'
 import type { EventsFeature } from '../events/index.ts'
 import { WaitLog } from './wait-log.ts'
 
@@ -22,9 +23,11 @@ export function statusFeature(
   context: Context,
   events: EventsFeature,
   apiAddress: ApiAddressFeature | undefined,
+  services?: ServicesFeature,
 ): Serving<'livez' | 'readyz' | 'status' | 'watch' | 'why' | 'conditions' | 'controllers'> {
   const { agent, view, status, dates, runtime, notifier } = context
-  const resource = (): StatusResource => presentStatus(view(), status(), apiAddress?.report())
+  const resource = (): StatusResource =>
+    presentStatus(view(), status(), apiAddress?.report(), services?.report())
   const waits = new WaitLog(context.logger)
   let latest: NodeStatus | undefined
   // Also without a request, so that it is known when a condition has changed.

@@ -1,11 +1,11 @@
 import { parseAddress, widthOf } from '../../core/addresses/ip.ts'
 import type { RunProgram } from '../../core/ports.ts'
+import { forApi } from './purposes.ts'
 
-const table = 'inet muster_vrrp'
 /** How long another group is reported after its last advertisement. */
 const rememberMinutes = 10
 
-/** The VRRP group that shares the address of the API. */
+/** The VRRP group that shares an address. */
 export interface VrrpGroup {
   readonly address: string
   readonly device: string
@@ -17,19 +17,23 @@ export interface VrrpGroup {
  * 2.3.3 ignores an advertisement for other addresses; newer versions obey it, and then no server holds the address.
  * Idempotent. Without nftables nothing is filtered, and k3s does not run either.
  */
-export async function filterOtherGroups(exec: RunProgram, group: VrrpGroup): Promise<readonly string[]> {
-  await nft(exec, ['-f', '-'], scriptFor(group))
+export async function filterOtherGroups(
+  exec: RunProgram,
+  group: VrrpGroup,
+  table: string = forApi.table,
+): Promise<readonly string[]> {
+  await nft(exec, ['-f', '-'], scriptFor(group, table))
   const listed = await nft(exec, ['list', 'table', ...table.split(' ')])
   return [...listed.matchAll(/([\da-f.:]+) (?:timeout \w+ )?expires /g)].map(([, sender = '']) => sender)
 }
 
 /** Removes the filter, and forgets the senders. */
-export async function removeVrrpFilter(exec: RunProgram): Promise<void> {
+export async function removeVrrpFilter(exec: RunProgram, table: string = forApi.table): Promise<void> {
   await nft(exec, ['-f', '-'], `add table ${table}\ndelete table ${table}\n`)
 }
 
 /** An advertisement has the id in its second byte, and the first address from its ninth (RFC 5798, section 5.1). */
-function scriptFor({ address, device, vrrpId }: VrrpGroup): string {
+function scriptFor({ address, device, vrrpId }: VrrpGroup, table: string): string {
   const { family = 4, value = 0n } = parseAddress(address) ?? {}
   const set = `senders${family}`
   const advertisement = `iifname ${JSON.stringify(device)} meta nfproto ipv${family} meta l4proto 112`

@@ -6,9 +6,9 @@ import type { NetworkInterfaceInfo } from 'node:os'
 import * as os from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { createApiAddress } from '../../../src/adapters/api-address/keepalived.ts'
-import { keepalivedConfig } from '../../../src/adapters/api-address/keepalived-config.ts'
-import { deviceFor } from '../../../src/adapters/api-address/device.ts'
+import { createApiAddress } from '../../../src/adapters/virtual-ip/api-address.ts'
+import { keepalivedConfig } from '../../../src/adapters/virtual-ip/keepalived-config.ts'
+import { deviceFor } from '../../../src/adapters/virtual-ip/device.ts'
 import type { ApiAddress, RunProgram, ServiceUnit } from '../../../src/core/ports.ts'
 
 vi.mock('node:os', async (original) => ({ ...(await original<typeof os>()), networkInterfaces: vi.fn() }))

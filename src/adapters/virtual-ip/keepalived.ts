@@ -1,50 +1,36 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
-import type {
-  ApiAddress,
-  ApiAddressBlocker,
-  ApiAddressPlace,
-  RunProgram,
-  ServiceManager,
-} from '../../core/ports.ts'
+import { vrrpIdOf } from '../../core/addresses/vrrp-id.ts'
+import type { ApiAddressBlocker, RunProgram, ServiceManager } from '../../core/ports.ts'
 import { errorText } from '../../errors/index.ts'
 import { isExecutable, replaceFile } from '../../system/files.ts'
 import { sha256 } from '../../system/sha256.ts'
 import { findOtherDevice } from './conflict.ts'
 import { deviceFor, placeOf } from './device.ts'
-import { cidrOf, keepalivedConfig, vrrpIdOf } from './keepalived-config.ts'
-import { addressesBeside } from './neighbours.ts'
-import { inUse, noInterface, notInstalled, notRoot, taken, vrrpIdInUse } from './blockers.ts'
+import { cidrOf, keepalivedConfig } from './keepalived-config.ts'
+import type { Purpose } from './purposes.ts'
+import { inUse, noInterface, notInstalled, notRoot, notStarted, taken, vrrpIdInUse } from './blockers.ts'
 import { filterOtherGroups, removeVrrpFilter } from './vrrp-filter.ts'
 
-/** What `createApiAddress` needs. */
-export interface ApiAddressComponents {
+export interface KeepalivedComponents {
   readonly services: ServiceManager
   readonly exec: RunProgram
-  /** Whether the API of this machine answers, and has read from a majority of etcd. */
-  readonly isApiReady: () => Promise<boolean>
   /** Whether an API of this cluster answers at this address. */
   readonly answersAt: (address: string) => Promise<boolean>
 }
 
 /** The configured address, and where its files are. */
-export interface ApiAddressInit {
+export interface KeepalivedInit {
   readonly address: string
   readonly bits: number | undefined
   readonly device: string | undefined
   readonly vrrpId?: number
   /** For the files of keepalived. They need not survive a reboot. */
   readonly directory: string
+  /** See `KeepalivedSettings`. */
+  readonly priorityFile?: string
 }
-
-const unit = 'muster-api-address'
-
-/** The agent may be silent for this long: a restart takes a few seconds. */
-const silenceSecondsMax = 10
-
-/** For this long after its last good answer, the API may fail to answer: etcd may be electing a leader. */
-const failureSecondsMax = 3
 
 /** Pause after keepalived could not be started. */
 const retryMs = 10_000
@@ -56,23 +42,16 @@ const restartMs = 30_000
 const detectMs = { free: 30_000, inUse: 5_000 }
 
 /**
- * Lets keepalived move the address between the servers by VRRP (RFC 5798). keepalived runs as a service and outlives the
- * agent. Each second it compares the uptime of the machine with a limit in the file `until`, which `takePart` moves on
- * while the API answers. So the address also leaves a server whose agent died or hangs. The limit is not moved while
- * a device outside the cluster has the address.
+ * Lets keepalived move an address between nodes by VRRP (RFC 5798). It runs as a service and outlives the agent. Each
+ * second it compares the uptime of the machine with the end of a lease, in the file `until`.
  */
-export function createApiAddress(components: ApiAddressComponents, init: ApiAddressInit): ApiAddress {
-  return new Keepalived(components, init)
-}
-
-class Keepalived implements ApiAddress {
-  readonly #components: ApiAddressComponents
-  readonly #init: ApiAddressInit
+export class Keepalived {
+  readonly #purpose: Purpose
+  readonly #components: KeepalivedComponents
+  readonly #init: KeepalivedInit
   /** The configuration that keepalived was started with. `away`: it is stopped. Undefined: not known yet. */
   #started: { readonly text: string; readonly device: string; readonly atMs: number } | 'away' | undefined
   #failure: { readonly blocker: ApiAddressBlocker; readonly untilMs: number } | undefined
-  /** Uptime of the machine at the last good answer of the API. */
-  #readyAt = Number.NEGATIVE_INFINITY
   /** The last duplicate address detection. `againAtMs` is infinite while the next one runs. */
   #detected:
     | { readonly device: string; conflict: ApiAddressBlocker | undefined; againAtMs: number }
@@ -80,33 +59,32 @@ class Keepalived implements ApiAddress {
   /** Senders of another VRRP group with the same id. */
   #otherGroup: readonly string[] = []
 
-  constructor(components: ApiAddressComponents, init: ApiAddressInit) {
+  constructor(components: KeepalivedComponents, init: KeepalivedInit, purpose: Purpose) {
     this.#components = components
     this.#init = init
+    this.#purpose = purpose
   }
 
   get address(): string {
     return this.#init.address
   }
 
-  async takePart(servers: readonly string[] = []): Promise<ApiAddressBlocker | undefined> {
-    const blocker = await this.#run()
-    if (blocker !== undefined) return blocker
-    const conflict = await this.#conflict(servers)
-    if (conflict !== undefined) {
-      await this.#allowUntil(0)
-      return conflict
-    }
-    const askedAt = await uptime()
-    const isReady = await this.#components.isApiReady()
-    if (isReady) this.#readyAt = askedAt
-    await this.#allowUntil(this.#readyAt + (isReady ? silenceSecondsMax : failureSecondsMax))
+  get isHere(): boolean {
+    return placeOf(this.address, networkInterfaces()) !== undefined
+  }
+
+  /** Undefined unless keepalived runs. */
+  get device(): string | undefined {
+    return typeof this.#started === 'object' ? this.#started.device : undefined
+  }
+
+  get otherGroup(): ApiAddressBlocker | undefined {
     if (this.#otherGroup.length === 0) return undefined
-    return vrrpIdInUse(this.address, vrrpIdOf(this.#init), this.#otherGroup)
+    return vrrpIdInUse(this.#purpose, this.address, vrrpIdOf(this.#init), this.#otherGroup)
   }
 
   /** Detection takes seconds. It is awaited before the address is first taken, and later runs in the background. */
-  async #conflict(servers: readonly string[]): Promise<ApiAddressBlocker | undefined> {
+  async conflict(servers: readonly string[]): Promise<ApiAddressBlocker | undefined> {
     if (typeof this.#started !== 'object') return undefined
     const { address } = this
     const { device } = this.#started
@@ -117,24 +95,26 @@ class Keepalived implements ApiAddress {
     const detect = async (): Promise<void> => {
       // Without a result, the last one stands.
       await findOtherDevice(this.#components, { address, device, servers }).then(
-        (mac) => (detected.conflict = mac === undefined ? undefined : inUse(address, device, mac)),
+        (mac) =>
+          (detected.conflict = mac === undefined ? undefined : inUse(this.#purpose, address, device, mac)),
         () => undefined,
       )
       detected.againAtMs = performance.now() + detectMs[detected.conflict === undefined ? 'free' : 'inUse']
     }
     const detection = detect()
-    if (known === undefined && placeOf(address, networkInterfaces()) === undefined) await detection
+    if (known === undefined && !this.isHere) await detection
     return detected.conflict
   }
 
-  async giveAway(): Promise<void> {
+  async stop(): Promise<void> {
     if (this.#started === 'away') return
     const { services, exec } = this.#components
+    const { unit, table } = this.#purpose
     const { state } = await services.state(unit)
     if (state !== 'absent') {
-      await this.#allowUntil(0)
+      await this.leaseUntil(0)
       await services.stop(unit)
-      await removeVrrpFilter(exec)
+      await removeVrrpFilter(exec, table)
       // Only a keepalived that was killed leaves its address behind.
       const left = placeOf(this.address, networkInterfaces())
       if (left?.cidr === cidrOf(this.#init)) await exec(['ip', 'addr', 'del', left.cidr, 'dev', left.device])
@@ -143,14 +123,8 @@ class Keepalived implements ApiAddress {
     this.#detected = undefined
   }
 
-  async find(): Promise<ApiAddressPlace> {
-    if (placeOf(this.address, networkInterfaces()) !== undefined) return { kind: 'here' }
-    if (!(await this.#components.answersAt(this.address))) return { kind: 'nowhere' }
-    return { kind: 'elsewhere', neighbours: await addressesBeside(this.#components.exec, this.address) }
-  }
-
   /** Starts keepalived if it does not run with the right configuration. */
-  async #run(): Promise<ApiAddressBlocker | undefined> {
+  async run(): Promise<ApiAddressBlocker | undefined> {
     if (this.#failure !== undefined && performance.now() < this.#failure.untilMs) return this.#failure.blocker
     const links = networkInterfaces()
     const device = this.#init.device ?? deviceFor(this.address, links)
@@ -159,8 +133,8 @@ class Keepalived implements ApiAddress {
       // The link of a running keepalived may be down briefly. keepalived handles that itself.
       if (running !== undefined) return undefined
       return placeOf(this.address, links) === undefined
-        ? noInterface(this.address, this.#init.device)
-        : taken(this.address)
+        ? noInterface(this.#purpose, this.address, this.#init.device)
+        : taken(this.#purpose, this.address)
     }
     const text = keepalivedConfig({ ...this.#init, device, check: `/bin/sh '${this.#path('check')}'` })
     if (running?.text === text && performance.now() < running.atMs + restartMs) return undefined
@@ -170,8 +144,7 @@ class Keepalived implements ApiAddress {
       if (blocker === undefined) this.#started = { text, device, atMs: performance.now() }
       return blocker
     } catch (error) {
-      const message = `keepalived failed to start on this server: ${errorText(error)}`
-      const blocker = { reason: 'KeepalivedFailed', message, hint: `See \`journalctl -u ${unit}\`.` }
+      const blocker = notStarted(this.#purpose, errorText(error))
       this.#failure = { blocker, untilMs: performance.now() + retryMs }
       return blocker
     }
@@ -179,23 +152,23 @@ class Keepalived implements ApiAddress {
 
   async #start(text: string, device: string): Promise<ApiAddressBlocker | undefined> {
     const { services, exec } = this.#components
+    const { unit, table } = this.#purpose
     const program = findProgram('keepalived')
-    if (program === undefined) return notInstalled
-    if (await isOrdinaryUser()) return notRoot
+    if (program === undefined) return notInstalled(this.#purpose)
+    if (await isOrdinaryUser()) return notRoot(this.#purpose)
     const { state } = await services.state(unit)
-    if (state === 'absent' && placeOf(this.address, networkInterfaces()) !== undefined)
-      return taken(this.address)
+    if (state === 'absent' && this.isHere) return taken(this.#purpose, this.address)
     await mkdir(this.#init.directory, { recursive: true, mode: 0o755 })
     await writeFile(this.#path('check'), checkScript(this.#path('until')))
     // Senders that were noted for another id are no longer of interest.
     const before = await readFile(this.#path('keepalived.conf'), 'utf8').catch(() => text)
-    if (before !== text) await removeVrrpFilter(exec)
+    if (before !== text) await removeVrrpFilter(exec, table)
     const group = { address: this.address, device, vrrpId: vrrpIdOf(this.#init) }
-    this.#otherGroup = await filterOtherGroups(exec, group)
+    this.#otherGroup = await filterOtherGroups(exec, group, table)
     await writeFile(this.#path('keepalived.conf'), text)
     await services.start({
       name: unit,
-      description: 'Address of the Kubernetes API (keepalived)',
+      description: this.#purpose.description,
       command: [
         program,
         '--dont-fork',
@@ -217,8 +190,8 @@ class Keepalived implements ApiAddress {
     return join(this.#init.directory, name)
   }
 
-  /** keepalived may hold the address until the machine has been up for this many seconds. */
-  async #allowUntil(seconds: number): Promise<void> {
+  /** The lease lasts until the machine has been up for this many seconds. */
+  async leaseUntil(seconds: number): Promise<void> {
     await mkdir(this.#init.directory, { recursive: true, mode: 0o755 })
     await replaceFile(this.#path('until'), (part) => writeFile(part, `${Math.max(0, Math.ceil(seconds))}\n`))
   }
@@ -234,7 +207,7 @@ async function isOrdinaryUser(): Promise<boolean> {
   return (await readFile('/proc/self/setgroups', 'utf8').catch(() => '')).trim() === 'deny'
 }
 
-async function uptime(): Promise<number> {
+export async function uptime(): Promise<number> {
   return Number.parseFloat(await readFile('/proc/uptime', 'utf8'))
 }
 

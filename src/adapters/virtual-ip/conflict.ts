@@ -7,8 +7,6 @@ import { readNeighbours } from './neighbours.ts'
 
 /** Delays between checks for a reply. The kernel sends three requests, one second apart. */
 const pausesMs: readonly number[] = [100, 1_100, 1_100]
-/** Most addresses of other servers that are resolved to recognise one of them. */
-const serversMax = 16
 
 /** What `findOtherDevice` needs. */
 export interface ConflictComponents {
@@ -63,7 +61,7 @@ export async function findOtherDevice(
     return undefined
   if (placeOf(address, links) === undefined && (await answersAt(address))) return undefined
   // `api_from` may keep servers from each other's API there.
-  const onLink = servers.filter((one) => deviceFor(one, links) === device).slice(0, serversMax)
-  await Promise.all(onLink.map(solicit))
+  const onLink = servers.filter((one) => deviceFor(one, links) === device)
+  for (const one of onLink) await solicit(one)
   return onLink.length > 0 && (await answered(onLink, mac)) !== undefined ? undefined : mac
 }
