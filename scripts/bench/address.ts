@@ -19,11 +19,7 @@ export async function measureAddress(runs: number, bundle: string): Promise<Figu
       await till.servedBy(hosts, 600)
       await sleep(20_000)
       const [holder] = await holdersOf(lab, siteAddress)
-      const cutAt = performance.now()
-      await lab.cutPower(holder!)
-      values.push(
-        (performance.now() - cutAt) / 1_000 + (await till.servedBy(hosts.filter((host) => host !== holder))),
-      )
+      values.push(await till.afterPowerCut([holder!]))
       await lab.start(holder!)
     }
   })

@@ -26,7 +26,7 @@ export async function createServicePorts(
 ): Promise<ServicePorts> {
   const api = new KubeApi(layoutUnder(root), '127.0.0.1')
   const directory = join(root, '/run/muster/site-address')
-  const { siteAddress } = config
+  const siteAddress = config.k3s.enabled ? config.siteAddress : undefined
   // keepalived would hold an address that is no longer configured until the next boot.
   if (siteAddress === undefined && (await exists(directory))) {
     await (await import('../adapters/virtual-ip/site-address.ts')).dropSiteAddress(components)

@@ -19,7 +19,7 @@ import {
   switchOf,
   wipeHost,
 } from './hosts.ts'
-import { enterCommand } from './namespaces.ts'
+import { enterCommand, runInside } from './namespaces.ts'
 import { faultsBetween, mergeFaults, type Partition } from './network-faults.ts'
 import {
   type AwaitOptions,
@@ -199,7 +199,18 @@ export class Lab {
 
   /** Cuts the power of a whole host; its disk stays. */
   async cutPower(host: string): Promise<void> {
-    return cutPower(hostOf(this.state, host))
+    await cutPower(hostOf(this.state, host))
+    // Closing sockets keep its network namespace for minutes, and that would go on answering ARP for a virtual IP.
+    await this.unplug(host)
+  }
+
+  /** Pulls the host's cable, until it is next switched on. */
+  async unplug(host: string): Promise<void> {
+    await runInside(switchOf(this.state), [
+      'sh',
+      '-c',
+      `ip link set port${hostOf(this.state, host).index} down || true`,
+    ])
   }
 
   /** Stops the agent gracefully. */

@@ -1,7 +1,7 @@
 // Proves with real pods that a client that knows only a name is served through power cuts and without quorum. Needs root.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect } from 'vitest'
-import { address4Of, siteAddress } from '../../src/lab/addresses.ts'
+import { address4Of, gateway, siteAddress } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { mustRun } from '../../src/lab/run.ts'
 import { type Avahi, startAvahi } from '../support/avahi.ts'
@@ -25,7 +25,8 @@ describe('three servers with an address', () => {
   afterAll(() => avahi?.[Symbol.dispose]())
 
   scenario('the names lead to the address, and commands show it', async (lab) => {
-    await openShop(lab)
+    await startTill(lab)
+    await restart(lab, [])
     expect(await avahi.resolve('shop.local')).toBe(siteAddress)
     expect(await avahi.resolve('orders.local')).toBe(siteAddress)
     await expect
@@ -53,9 +54,9 @@ describe('three servers with an address', () => {
     await sleep(70_000)
     await lab.restart(last, 'SIGKILL')
     await sleep(20_000)
+    expect(await holdersOf(lab, siteAddress)).toEqual([last])
+    await startTill(lab)
     await till.servedBy([last])
-    using newcomer = await startAvahi(atGateway(lab), 'phone')
-    expect(await newcomer.resolve('orders.local')).toBe(siteAddress)
     await lab.kill(last)
     await sleep(25_000)
     expect(await holderOf(lab)).toBe(last)
@@ -94,6 +95,7 @@ describe('three servers with an address', () => {
       const spec = {
         type: 'LoadBalancer',
         externalTrafficPolicy: 'Local',
+        externalIPs: [siteAddress],
         selector: { is: 'local' },
         ports: [{ port: 8081, targetPort: 80 }],
       }
@@ -105,6 +107,8 @@ describe('three servers with an address', () => {
       )
       await expect.poll(() => holdersOf(lab, siteAddress), patience).toEqual([other])
       await new Till(lab, avahi, 'http://shop.local:8081').servedBy([other])
+      expect(await on(lab, other, 'kubectl logs -l is=local --tail 1')).toContain(gateway.address4)
+      await on(lab, other, 'kubectl delete service local')
     },
   )
 
@@ -132,7 +136,8 @@ describe('a server and a worker without an address', () => {
   afterAll(() => avahi?.[Symbol.dispose]())
 
   scenario('the names follow a power cut of each', async (lab) => {
-    await openShop(lab)
+    await startTill(lab)
+    await restart(lab, [])
     const said = await statuses(lab)
     const [worker] = hostsOf(said, 'worker')
     await cut(lab, [worker!])
@@ -144,17 +149,15 @@ describe('a server and a worker without an address', () => {
   })
 })
 
-async function openShop(lab: Lab): Promise<void> {
+/** With an empty cache. */
+async function startTill(lab: Lab): Promise<void> {
+  avahi?.[Symbol.dispose]()
   avahi = await startAvahi(atGateway(lab))
   till = new Till(lab, avahi, url)
-  await restart(lab, [])
 }
 
 async function cut(lab: Lab, hosts: readonly string[]): Promise<void> {
-  for (const host of hosts) await lab.cutPower(host)
-  const seconds = await till.servedBy(
-    lab.hosts.map(({ name }) => name).filter((name) => !hosts.includes(name)),
-  )
+  const seconds = await till.afterPowerCut(hosts)
   process.stdout.write(
     `         without ${hosts.join(' and ')}, every request is served after ${seconds.toFixed(1)} s\n`,
   )

@@ -16,7 +16,7 @@ const probesNeeded = 3
 /** A holder that has been quiet for this long is challenged. */
 const recheckMs = { alive: 30_000, suspect: 2_000 }
 
-/** Another site must not take the name while its holders change. */
+/** A device must not lose its name while it reboots, nor another site while its holders change. */
 const foreignGraceMs = 100_000
 
 /** When quorum is lost, all priorities fall, but not at the same moment. */
@@ -29,7 +29,7 @@ const preemptAfterMs = 15_000
 export class Claim {
   #own: Claimant
   #isHeld = false
-  #other: (Claimant & { readonly heardAt: number }) | undefined
+  #other: (Claimant & { readonly heardAt: number; readonly hasDefended: boolean }) | undefined
   /** How many probes have been sent; undefined while not probing. */
   #probes: number | undefined
   #quietUntil = 0
@@ -68,7 +68,8 @@ export class Claim {
       const isOverdue = quietMs >= recheckMs[isAlive(other.node) ? 'alive' : 'suspect']
       return isOverdue || now - this.#notBetterAt >= preemptAfterMs ? this.#probe(now) : undefined
     }
-    return quietMs >= foreignGraceMs ? this.#probe(now) : this.#query(now, quietMs)
+    const graceMs = other.hasDefended ? foreignGraceMs : recheckMs.suspect
+    return quietMs >= graceMs ? this.#probe(now) : this.#query(now, quietMs)
   }
 
   /** @param prober who wants the name for itself, if the question is a probe */
@@ -95,6 +96,8 @@ export class Claim {
       other.address === own.address ||
       (this.#other?.site === own.site && other.address === this.#other.address)
     if (other.site === '' && isOurs) return
+    // Only an answer to a probe is a defence.
+    if (this.#probes === 0) return
     if (other.site !== own.site && this.#isHeld) {
       // The name stays here unless the other defends it.
       this.#isHeld = false
@@ -103,9 +106,11 @@ export class Claim {
     else {
       const preempts =
         other.site === own.site && other.priority < own.priority && now - this.#notBetterAt >= preemptAfterMs
+      const hasDefended =
+        this.#probes !== undefined || (this.#other?.site === other.site && this.#other.hasDefended)
       if (this.#isHeld || !preempts) this.#probes = undefined
       this.#isHeld = false
-      this.#other = { ...other, heardAt: now }
+      this.#other = { ...other, heardAt: now, hasDefended }
     }
   }
 

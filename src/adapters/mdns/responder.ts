@@ -14,6 +14,9 @@ const group = { address: '224.0.0.251', port: 5_353 }
 const shortTtl = 10
 const sharedTtl = 120
 
+/** RFC 6762, section 17. Decoding can take the square of a packet's size. */
+const packetBytesMax = 9_000
+
 /** Answers for the site's names on one network. */
 export class Responder {
   readonly #socket = createSocket({ type: 'udp4', reuseAddr: true })
@@ -90,7 +93,10 @@ export class Responder {
   /** The socket also gets the packets of this machine's other networks. */
   #receive(bytes: Buffer, from: RemoteInfo): void {
     const packet =
-      from.port > 0 && isOn(this.#lan, from.address) && orElse(() => dns.decode(bytes), undefined)
+      bytes.length <= packetBytesMax &&
+      from.port > 0 &&
+      isOn(this.#lan, from.address) &&
+      orElse(() => dns.decode(bytes), undefined)
     if (!packet) return
     const now = performance.now()
     const { questions = [], answers = [], authorities = [], additionals = [] } = packet

@@ -117,7 +117,8 @@ export class Keepalived {
       await removeVrrpFilter(exec, table)
       // Only a keepalived that was killed leaves its address behind.
       const left = placeOf(this.address, networkInterfaces())
-      if (left?.cidr === cidrOf(this.#init)) await exec(['ip', 'addr', 'del', left.cidr, 'dev', left.device])
+      if (left?.cidr === cidrOf(this.#init) && (await this.#wasConfigured()))
+        await exec(['ip', 'addr', 'del', left.cidr, 'dev', left.device])
     }
     this.#started = 'away'
     this.#detected = undefined
@@ -157,7 +158,8 @@ export class Keepalived {
     if (program === undefined) return notInstalled(this.#purpose)
     if (await isOrdinaryUser()) return notRoot(this.#purpose)
     const { state } = await services.state(unit)
-    if (state === 'absent' && this.isHere) return taken(this.#purpose, this.address)
+    if (this.isHere && (state === 'absent' || !(await this.#wasConfigured())))
+      return taken(this.#purpose, this.address)
     await mkdir(this.#init.directory, { recursive: true, mode: 0o755 })
     await writeFile(this.#path('check'), checkScript(this.#path('until')))
     // Senders that were noted for another id are no longer of interest.
@@ -184,6 +186,13 @@ export class Keepalived {
       environment: {},
     })
     return undefined
+  }
+
+  /** A keepalived from before a change of the address has not put the new one here: it is the machine's own. */
+  async #wasConfigured(): Promise<boolean> {
+    return (await readFile(this.#path('keepalived.conf'), 'utf8').catch(() => '')).includes(
+      ` ${this.address}/`,
+    )
   }
 
   #path(name: string): string {

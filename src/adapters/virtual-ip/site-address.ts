@@ -38,10 +38,11 @@ export function createSiteAddress(
       // A node that has it as its own address announces only those of the other family, and must keep it.
       const holders = nodes.filter((node) => node.includes(':') === address.includes(':'))
       const blocker = (await keepalived.run()) ?? (await keepalived.conflict(holders))
-      await write(blocker === undefined ? priority : ineligible)
+      // A service manager that is too busy to answer has not stopped a keepalived that runs.
+      if (blocker?.reason !== 'KeepalivedFailed') await write(blocker === undefined ? priority : ineligible)
       await keepalived.leaseUntil((await uptime()) + leaseSeconds)
       return {
-        device: blocker === undefined ? keepalived.device : undefined,
+        device: written === ineligible ? undefined : keepalived.device,
         isHere: keepalived.isHere,
         blocker: blocker ?? keepalived.otherGroup,
       }

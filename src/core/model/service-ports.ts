@@ -48,7 +48,8 @@ export const priorityWeights = {
   hasRunPods: 120,
   hasAgent: 64,
   isHealthy: 32,
-  coverage: 30,
+  wasHealthy: 16,
+  coverage: 14,
   isSchedulable: 1,
 } as const
 

@@ -87,3 +87,13 @@ it('an idle site sends a few packets a minute', () => {
   lan.after(600)
   expect(lan.sent).toBeLessThan(100)
 })
+
+it('a stray answer that is not defended costs neither the name nor a failover', () => {
+  const lan = threeNodes()
+  const stray = { address: 'phone', site: '', node: '', priority: 0 }
+  for (const { claim } of [...lan.nodes.values(), ...lan.nodes.values()]) claim.heard(5_000, stray)
+  expect(lan.after(2)).toEqual(['a3'])
+  lan.nodes.delete('a3')
+  for (const { claim } of lan.nodes.values()) claim.heard(7_000, stray)
+  expect(lan.after(5)).toEqual(['a2'])
+})

@@ -151,6 +151,14 @@ describe('a server', () => {
     expect(started).toHaveLength(1)
   })
 
+  it('never hands its own address to a keepalived that ran for another', async () => {
+    await create().takePart()
+    expect(await create({ address: '192.0.2.1', bits: 24, device: 'eth0' }).takePart()).toMatchObject({
+      reason: 'AddressTaken',
+    })
+    expect(started).toHaveLength(1)
+  })
+
   it('says why it cannot hold the address', async () => {
     expect(await create({ address: '198.51.100.1' }).takePart()).toMatchObject({ reason: 'NoInterface' })
     expect(await create({ device: 'eth7' }).takePart()).toMatchObject({ reason: 'NoInterface' })
@@ -170,6 +178,9 @@ describe('a machine that is no server any more', () => {
   })
 
   it('takes from its link what a killed keepalived left there, and nothing else', async () => {
+    await create().takePart()
+    ran.length = 0
+    serviceState = 'absent'
     links['eth0']!.push(link('192.0.2.10/32'))
     await create().giveAway()
     expect(ran).toEqual([])

@@ -50,6 +50,7 @@ async function read(
     hosts: (await listIngressHosts(api))!,
     hasRunPods: true,
     isHealthy: true,
+    wasHealthy: true,
   }
 }
 
@@ -72,7 +73,9 @@ it('publishes the .local hosts that lead to the nodes, and shows every URL', asy
 })
 
 it('takes no name if another load balancer has all Services', async () => {
-  expect(namesOf(exposedBy(await read({}, [], at('192.0.2.99')), nodeIps), 'shop.local')).toEqual([])
+  expect(
+    namesOf(exposedBy(await read({}, [ingress('new.local', '')], at('192.0.2.99')), nodeIps), 'shop.local'),
+  ).toEqual([])
 })
 
 it('prefers a node that is healthy, serves every port and is not cordoned, in that order', async () => {
@@ -82,6 +85,7 @@ it('prefers a node that is healthy, serves every port and is not cordoned, in th
     { ...best, isCordoned: true },
     await read({ externalTrafficPolicy: 'Local' }),
     { ...best, isHealthy: false },
+    { ...best, isHealthy: false, wasHealthy: false },
     { ...best, hasRunPods: false },
   ]
   const priorities = fromBest.map((known) => priorityOf(known, exposedBy(known, nodeIps), { name: 'h1' }))

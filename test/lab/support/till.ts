@@ -19,7 +19,7 @@ spec:
       containers:
         - name: web
           image: busybox:lab
-          command: [sh, -c, 'echo "$NODE" >/www/index.html; exec httpd -f -h /www']
+          command: [sh, -c, 'echo "$NODE" >/www/index.html; exec httpd -fv -h /www']
           env: [{ name: NODE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }]
           volumeMounts: [{ name: www, mountPath: /www }]
       volumes: [{ name: www, emptyDir: {} }]
@@ -46,12 +46,12 @@ export function shopConfig(address?: string): string {
 
 /** A computer on the LAN that knows only a URL, and resolves it with Avahi for each request. */
 export class Till {
-  readonly #enter: readonly string[]
+  readonly #lab: Lab
   readonly #avahi: Avahi
   readonly #url: URL
 
   constructor(lab: Lab, avahi: Avahi, url: string) {
-    this.#enter = atGateway(lab)
+    this.#lab = lab
     this.#avahi = avahi
     this.#url = new URL(url)
   }
@@ -62,7 +62,7 @@ export class Till {
     if (address === '') return ''
     const flags = ['--noproxy', '*', '--connect-timeout', '0.9', '--max-time', `${3 * timeFactor}`]
     const { stdout } = await run([
-      ...this.#enter,
+      ...atGateway(this.#lab),
       'curl',
       '-fs',
       ...flags,
@@ -71,6 +71,15 @@ export class Till {
       this.#url.href,
     ])
     return stdout.trim()
+  }
+
+  /** Returns the seconds until no request fails. The cables go first: a machine without power closes no connection. */
+  async afterPowerCut(hosts: readonly string[]): Promise<number> {
+    const lab = this.#lab
+    await Promise.all(hosts.map((host) => lab.unplug(host)))
+    const others = lab.hosts.map(({ name }) => name).filter((name) => !hosts.includes(name))
+    const [seconds] = await Promise.all([this.servedBy(others), ...hosts.map((host) => lab.cutPower(host))])
+    return seconds
   }
 
   /**

@@ -9,6 +9,7 @@ import type {
 } from '../../../core/model/service-ports.ts'
 import { type ConditionDraft, draft } from '../../../core/status/condition-log.ts'
 import { errorText } from '../../../errors/index.ts'
+import type { JsonCache } from '../../../system/json-cache.ts'
 import type { Controller } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { type PodNode, podNodesOf } from './nodes.ts'
@@ -18,6 +19,7 @@ import type { ServiceWatch } from './watch.ts'
 interface AnnouncerInit extends Uses<'glance' | 'self' | 'logger' | 'signal'> {
   readonly ports: Pick<ServicePorts, 'address' | 'openNames' | 'lanAddress'>
   readonly watch: Pick<ServiceWatch, 'known'>
+  readonly nodeIpsFile: JsonCache<readonly string[]>
   /** Such as `shop.local`. Undefined: mDNS is off, also for Ingresses. */
   readonly siteName: string | undefined
   /** Whether the site has gone on without this node. */
@@ -32,7 +34,7 @@ export class Announcer implements Controller {
   readonly everyMs = 1_000
   readonly failure = { reason: 'SiteAddress' }
   readonly #init: AnnouncerInit
-  /** Also earlier ones: a node that was just removed may still hold the address, and is no foreign device. */
+  /** Also earlier ones: a node that hangs, or was just removed, may still hold the address, and is no foreign device. */
   readonly #nodeIps = new Set<string>()
   #exposed: Exposed | undefined
   #part: AddressPart | undefined
@@ -42,6 +44,10 @@ export class Announcer implements Controller {
 
   constructor(init: AnnouncerInit) {
     this.#init = init
+  }
+
+  async load(): Promise<void> {
+    for (const address of (await this.#init.nodeIpsFile.load()) ?? []) this.#nodeIps.add(address)
   }
 
   async reconcile(): Promise<void> {
@@ -146,8 +152,9 @@ export class Announcer implements Controller {
   }
 
   async #hold(priority: number): Promise<void> {
-    const { ports, logger } = this.#init
+    const { ports, logger, nodeIpsFile } = this.#init
     if (ports.address === undefined) return
+    await nodeIpsFile.save([...this.#nodeIps])
     const wasHere = this.#part?.isHere === true
     this.#part = await ports.address.takePart(priority, [...this.#nodeIps])
     if (this.#part.isHere !== wasHere)

@@ -33,9 +33,11 @@ export async function servicesFeature(
     ...context,
     ports,
     watch,
+    nodeIpsFile: new JsonCache(join(root, '/run/muster/node-ips.json')),
     siteName: mdnsName === 'none' ? undefined : `${mdnsName ?? token.name}.local`,
     isLeftBehind: () => otherEpochOf(view())?.epoch === 'later',
   })
+  await announcer.load()
   return {
     controllers: [
       watch,

@@ -13,9 +13,13 @@ const urlsMax = 16
 export function exposedBy(known: Known | undefined, nodeIps: ReadonlySet<string>): Exposed {
   if (known === undefined) return { ports: [], hosts: [] }
   const isNode = (ip: string): boolean => nodeIps.has(ip) || known.ownIps.includes(ip)
+  const balanced = known.ports.filter(({ balancerIps }) => balancerIps.length > 0)
+  const ports = balanced.filter(({ balancerIps }) => balancerIps.some(isNode))
+  // Some Ingress controllers write no status.
+  const mayBeOnNodes = ports.length > 0 || balanced.length === 0
   return {
-    ports: known.ports.filter(({ balancerIps }) => balancerIps.some(isNode)),
-    hosts: known.hosts.filter(({ ips }) => ips.length === 0 || ips.some(isNode)),
+    ports,
+    hosts: known.hosts.filter(({ ips }) => (ips.length === 0 ? mayBeOnNodes : ips.some(isNode))),
   }
 }
 
@@ -27,10 +31,11 @@ export function priorityOf(known: Known | undefined, { ports }: Exposed, own: Pi
       balancerIps.some((ip) => known.ownIps.includes(ip)) &&
       (!isLocal || endpoints.some(({ node }) => node === own.name)),
   )
-  const { hasRunPods, isHealthy, coverage, isSchedulable } = priorityWeights
+  const { hasRunPods, isHealthy, wasHealthy, coverage, isSchedulable } = priorityWeights
   return (
     hasRunPods +
     (known.isHealthy ? isHealthy : 0) +
+    (known.wasHealthy ? wasHealthy : 0) +
     Math.max(0, coverage - 2 * (ports.length - served.length)) +
     (known.isCordoned ? 0 : isSchedulable)
   )

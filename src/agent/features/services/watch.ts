@@ -19,6 +19,8 @@ export interface Known extends ServiceListing {
   readonly hasRunPods: boolean
   /** The API answers, and pods work. */
   readonly isHealthy: boolean
+  /** A short while ago. When quorum is lost, that tells the survivors from a node that was broken or banned before. */
+  readonly wasHealthy: boolean
 }
 
 interface WatchInit extends Uses<'glance' | 'now' | 'self'> {
@@ -30,6 +32,7 @@ interface WatchInit extends Uses<'glance' | 'now' | 'self'> {
 
 /** A node keeps its priority while k3s or the agent restarts. */
 const graceMs = 30_000
+const recentMs = 300_000
 
 const hostsCodec = struct({
   hosts: list(
@@ -83,6 +86,7 @@ export class ServiceWatch implements Controller {
         hosts: hosts ?? before?.hosts ?? [],
         hasRunPods: works || before?.hasRunPods === true,
         isHealthy: works || (before?.isHealthy === true && now() - this.#healthyAt < graceMs),
+        wasHealthy: works || (before?.wasHealthy === true && now() - this.#healthyAt < recentMs),
       }
       await file.save(this.#known)
     }
