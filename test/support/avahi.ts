@@ -15,7 +15,7 @@ export interface Avahi extends Disposable {
 /** A real Avahi with a /run of its own. @param enter the command that enters its network namespace */
 export async function startAvahi(enter: readonly string[], hostName = 'till'): Promise<Avahi> {
   const directory = mkdtempSync(join(tmpdir(), 'muster-avahi-'))
-  const config = `[server]\nhost-name=${hostName}\nenable-dbus=no\n[wide-area]\nenable-wide-area=no\n`
+  const config = `[server]\nhost-name=${hostName}\nenable-dbus=no\nuse-ipv6=no\n[wide-area]\nenable-wide-area=no\n`
   writeFileSync(join(directory, 'config'), config)
   const script =
     'mount --no-mtab --bind "$0" /run; exec avahi-daemon --no-drop-root --no-chroot --no-rlimits -f /run/config'
@@ -33,7 +33,7 @@ export async function startAvahi(enter: readonly string[], hostName = 'till'): P
   let log = ''
   child.stderr.on('data', (data) => (log += data))
   while (!log.includes('Server startup complete')) {
-    if (child.exitCode !== null) throw new Error(`Avahi has exited: ${log}`)
+    if ((child.exitCode ?? child.signalCode) !== null) throw new Error(`Avahi has exited: ${log}`)
     await sleep(50)
   }
   return {
