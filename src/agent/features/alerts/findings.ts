@@ -1,7 +1,7 @@
 import type { SiteNode, SiteResource } from '../../../api/site-resources.ts'
 import { isFinal } from '../../../apps/record.ts'
 import type { ConditionType } from '../../../core/model/condition-catalogue.ts'
-import { clipped, listMax } from '../site/limits.ts'
+import { clipped, listMax } from '../../../api/report-limits.ts'
 import { nodeUnreachable, quorumLost, rolloutStalled, type Rule, rules, stalls } from './rules.ts'
 import type { Problem } from './wire.ts'
 

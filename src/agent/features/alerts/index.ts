@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { MusterError } from '../../../errors/index.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
-import { clippedWord } from '../site/limits.ts'
+import { clippedWord } from '../../../api/report-limits.ts'
 import type { SiteObserver } from '../site/observer.ts'
 import { nodeNames } from '../site/report.ts'
 

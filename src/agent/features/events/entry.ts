@@ -1,7 +1,7 @@
 import type { Codec } from '../../../core/model/codec.ts'
 import { dictionary, integer, pattern, struct } from '../../../core/model/codec.ts'
 import type { Instant, NodeId } from '../../../core/model/ids.ts'
-import { codeCodec, lineCodec, sentenceLengthMax, timeCodec } from '../site/limits.ts'
+import { codeCodec, lineCodec, sentenceLengthMax, timeCodec } from '../../../api/report-limits.ts'
 import type { EventCode } from './catalogue.ts'
 import { kindOf } from './catalogue.ts'
 

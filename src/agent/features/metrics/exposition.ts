@@ -1,4 +1,4 @@
-import { clippedWord } from '../site/limits.ts'
+import { clippedWord } from '../../../api/report-limits.ts'
 import type { MetricsInput, Sample } from './catalogue.ts'
 import { metricCatalogue } from './catalogue.ts'
 

@@ -21,7 +21,7 @@ import { targetText } from '../../../core/status/rollout-machine.ts'
 import { rolloutSummary } from '../../../core/status/rollout.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
 import { summaryOf } from '../../api/present.ts'
-import { clipped, clippedWord, listMax } from './limits.ts'
+import { clipped, clippedWord, listMax } from '../../../api/report-limits.ts'
 import { compareNames, nodeNames } from './report.ts'
 
 /** What came of asking one node. */

@@ -6,7 +6,7 @@ import type { MachineProtection } from '../../../core/model/protection.ts'
 import type { NodeView } from '../../../core/node.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
 import { unreachedIn } from '../../unreached.ts'
-import { clipped, clippedWord, listMax, pathsMax } from './limits.ts'
+import { clipped, clippedWord, listMax, pathsMax } from '../../../api/report-limits.ts'
 
 /** The order in which paths are listed: what needs attention comes first. */
 const pathKinds: readonly SitePath['kind'][] = ['broken', 'relayed', 'direct', 'lan']

@@ -26,7 +26,7 @@ import {
   sentenceLengthMax,
   timeCodec,
   wordLengthMax,
-} from './limits.ts'
+} from '../../../api/report-limits.ts'
 
 // The requests and responses of `/muster/site/1`, as CBOR (docs/internals/protocol.md). A response names no node as its author: it
 // counts for the node that was asked.

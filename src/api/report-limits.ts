@@ -1,5 +1,5 @@
-import type { Codec } from '../../../core/model/codec.ts'
-import { integer, pattern, text } from '../../../core/model/codec.ts'
+import type { Codec } from '../core/model/codec.ts'
+import { integer, pattern, text } from '../core/model/codec.ts'
 
 // What a node may say in a report or an event. It cuts what it sends to these limits, and refuses anything longer.
 
