@@ -77,6 +77,7 @@ export async function createFeatures(context: Context): Promise<Features> {
   board.report('app', apps.operations)
   board.report('volume', volumes.operations)
   const site = siteFeature(context, events, encryption, apps.items)
+  const { writeStatus } = context.backupFiles
   const features = assemble([
     clock,
     apiAddress,
@@ -99,6 +100,17 @@ export async function createFeatures(context: Context): Promise<Features> {
       rolloutObjectFeature(context, { watch: holds, events, isServing, system: releases.system }),
     site,
     await alertsFeature(context, site.observer),
+    // A witness has no Kubernetes API at which to check the applications.
+    writeStatus &&
+      !isWitness &&
+      (await (
+        await import('./features/fleet/index.ts')
+      ).fleetFeature(context, {
+        writeStatus,
+        observer: site.observer,
+        checkApps: apps.health,
+        scrub: events.scrub,
+      })),
     clusterFeature(context, events),
     statusFeature(context, events, apiAddress),
     config.metrics &&

@@ -11,6 +11,7 @@ import { configInitCommand } from './commands/config-init.ts'
 import { connectCommands } from './commands/connect.ts'
 import { dashboardCommand, labDashboardCommand } from './commands/dashboard.ts'
 import { dataDiskCommands } from './commands/data-disks.ts'
+import { fleetCommands } from './commands/fleet.ts'
 import { forwarderCommand } from './commands/forwarder.ts'
 import { getCommands } from './commands/get.ts'
 import { healthCommand } from './commands/health.ts'
@@ -84,6 +85,7 @@ export const sections: readonly Section[] = [
   ),
   section('Change the cluster', ...rolloutCommands, ...configCommands, ...specCommands),
   section('Run applications', ...appCommands),
+  section('Manage a fleet', ...fleetCommands),
   section('Manage nodes and access', ...nodeCommands, ...accessCommands),
   section(
     'Back up and recover',

@@ -16,6 +16,7 @@ Usage: muster COMMAND [FLAGS]
 Inspect the cluster:
   status, why   Show this node's state; explain what blocks it, and what to do
   dashboard     Watch the whole site, in the terminal or in a browser
+  fleet         Show many sites; promote a release from one channel to the next
   get, netcheck List nodes, peers, conditions, addresses or the plan; check NAT
   plan, role    Show which node has which role, and why
   events, wait  Show what has happened; wait until this node reaches a state
@@ -28,8 +29,7 @@ Change the cluster:
   spec, start   Change cluster-wide settings; bootstrap without missing nodes
 
 Manage nodes and access:
-  node          Admit, remove or ban nodes; make this node leave
-  access        Show the admission policy, pending nodes and bans
+  node, access  Admit, remove or ban nodes, or leave; show who may join
   admission     Set the admission policy
   voucher       Create a voucher that lets machines join unattended
   operator      Add or remove an operator key

@@ -3,6 +3,7 @@ import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileParts } from '../adapters/backups/file-check.ts'
 import type { SealInput } from '../adapters/backups/seal.ts'
+import type { StatusFile } from '../adapters/backups/status-files.ts'
 import type { StoredBackup } from '../adapters/backups/store.ts'
 import { BackupStore } from '../adapters/backups/store.ts'
 import type { Logger } from '../adapters/log.ts'
@@ -36,6 +37,8 @@ export interface BackupFiles {
   readonly copyOffsite:
     | ((backup: StoredBackup, context: RetentionContext, signal: AbortSignal) => Promise<void>)
     | undefined
+  /** Undefined: the site leaves no status off-site. */
+  readonly writeStatus?: ((file: StatusFile, signal: AbortSignal) => Promise<void>) | undefined
 }
 
 export interface BackupFilesInit {
@@ -64,6 +67,7 @@ export function createBackupFiles({
     blocker: existsSync(join(root, machineMarks.persistFailed)) ? '/persist is not mounted' : undefined,
     onLost: (message) => logger.warn({ reason: 'BackupLost' }, message),
   })
+  const directory = config?.directory === undefined ? undefined : join(root, config.directory)
   return {
     store,
     seal: async (input) => {
@@ -99,8 +103,19 @@ export function createBackupFiles({
         ? undefined
         : async (backup, context, signal) => {
             const { copyOffsite } = await import('../adapters/backups/offsite.ts')
-            const directory = config.directory === undefined ? undefined : join(root, config.directory)
             await copyOffsite(backup, { directory, s3: config.s3, environment, crypto }, { context, signal })
+          },
+    writeStatus:
+      config === undefined || config.statusMs === null
+        ? undefined
+        : async (file, signal) => {
+            const { writeStatus } = await import('../adapters/backups/status-files.ts')
+            await writeStatus(
+              file,
+              { directory, s3: config.s3, environment },
+              join(root, backupDirectory),
+              signal,
+            )
           },
   }
 }

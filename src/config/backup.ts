@@ -1,12 +1,15 @@
 import type { S3Target } from '../core/ports.ts'
 import { readS3Address } from './s3-address.ts'
-import type { BackupBlock, VolumesBlock } from './schema/backup.ts'
+import { type BackupBlock, statusIntervalMs, type VolumesBlock } from './schema/backup.ts'
+import { durationMs } from './schema/fields.ts'
 import type { Statements } from './statements.ts'
 
 /** Where this node, if it is a server, also copies the backups that it takes. */
 export interface BackupConfig {
   readonly directory: string | undefined
   readonly s3: S3Target | undefined
+  /** The time between two statuses, if it is not the usual one. Null: the site leaves none. */
+  readonly statusMs?: number | null
 }
 
 const requiredKeys = ['endpoint', 'bucket', 'access_key_id', 'secret_access_key'] as const
@@ -17,7 +20,8 @@ export function readBackup(
   statements: Statements,
 ): { backup?: BackupConfig } {
   const { directory, s3 } = block ?? {}
-  if (s3 === undefined) return directory === undefined ? {} : { backup: { directory, s3 } }
+  const status = readStatus(block ?? {}, statements)
+  if (s3 === undefined) return directory === undefined ? {} : { backup: { directory, s3, ...status } }
   const missing = requiredKeys.filter((key) => s3[key] === undefined)
   if (missing.length > 0)
     statements.error('muster.backup.s3', `needs ${missing.map((key) => `\`${key}\``).join(', ')}`)
@@ -33,7 +37,21 @@ export function readBackup(
   if (/^AKIA[A-Z\d]{16}$/.test(secretAccessKey))
     statements.warning('muster.backup.s3.secret_access_key', 'is the ID of an access key, not its secret')
   const address = readS3Address(s3, statements)
-  return { backup: { directory, s3: { ...address, accessKeyId, secretAccessKey, proxy: s3.proxy } } }
+  return {
+    backup: { directory, s3: { ...address, accessKeyId, secretAccessKey, proxy: s3.proxy }, ...status },
+  }
+}
+
+function readStatus(
+  { status, status_interval: interval }: BackupBlock,
+  statements: Statements,
+): Pick<BackupConfig, 'statusMs'> {
+  if (status === false) return { statusMs: null }
+  if (interval === undefined) return {}
+  const statusMs = durationMs(interval)
+  if (statusMs < statusIntervalMs.min || statusMs > statusIntervalMs.max)
+    statements.error('muster.backup.status_interval', 'must be between 5s and 1h')
+  return { statusMs }
 }
 
 /** `share` and `keepFree` are percentages of the disk. */

@@ -64,7 +64,12 @@ export async function showInTerminal(
     draw()
   }
   const stop = (): void => end()
-  const unlisten = board.listen(draw)
+  // A fleet updates all of its sites at once.
+  let pending: NodeJS.Immediate | undefined
+  const unlisten = board.listen(() => {
+    clearImmediate(pending)
+    pending = setImmediate(draw)
+  })
   emitKeypressEvents(stdin)
   stdin.setRawMode?.(true)
   stdin.on('keypress', onKey).on('error', stop).resume()
@@ -75,6 +80,7 @@ export async function showInTerminal(
     if (!signal.aborted) await ended
   } finally {
     unlisten()
+    clearImmediate(pending)
     signal.removeEventListener('abort', stop)
     stdout.off('resize', redraw).write(leave)
     stdin.off('keypress', onKey).pause()

@@ -695,6 +695,31 @@ const catalogue = {
     hint: 'Correct the cause, and apply again. `kubectl -n {namespace} get events` has more.',
     exitCode: 1,
   },
+  ERR_FLEET_FILE: {
+    message: 'Cannot use the fleet file {path}: {detail}.',
+    hint: '`muster fleet add` creates it, `muster fleet remove` drops a site, and --file names another file.',
+    exitCode: 1,
+  },
+  ERR_FLEET_SITE: {
+    message: 'Cannot add {source} to the fleet: {detail}.',
+    hint: 'Name a site folder or a configuration with a token and `muster.backup`. See docs/guides/fleet.md.',
+    exitCode: 1,
+  },
+  ERR_FLEET_CREDENTIALS: {
+    message: "The fleet's statuses are in a bucket, and there is no key to read them.",
+    hint: 'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --s3-credentials FILE.',
+    exitCode: 1,
+  },
+  ERR_FLEET_UNPROVEN: {
+    message: 'Cannot promote {release} to {to}:{detail}.',
+    hint: 'Try again later, or see `muster fleet status`. `muster fleet add --channel` puts a site on a channel, and `muster fleet remove` drops a retired one.',
+    exitCode: 3,
+  },
+  ERR_FLEET_DOWNGRADE: {
+    message: 'Cannot promote {release} to {to}, which has {present}.',
+    hint: 'Sites take only a newer version of what they run. Check the order of the two channels.',
+    exitCode: 1,
+  },
   ERR_ALERTS_OFF: {
     message: 'This node sends no alerts.',
     hint: 'Set `muster.alerts.webhook_url`, and run `muster config apply`. Every node needs muster 0.5.0 for that.',

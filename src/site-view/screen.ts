@@ -121,20 +121,34 @@ function sitePage(site: SiteEntry, { page }: Position, width: number, room: numb
 
 function fleetPage(sites: readonly SiteEntry[], { offset }: Position, width: number): Page {
   const hasApps = sites.some(({ view }) => view?.applications)
+  const isOffsite = sites.some(({ view }) => view?.offsite)
   const rows = worstFirst(sites).map((site, index): Line => {
     const { tone, headline } = verdictOf(site)
     const nodes = site.error === '' ? site.view?.nodes : undefined
+    const cause = isOffsite ? site.view?.problems[0]?.message : site.error
     return [
       [`${index === offset ? '>' : ' '} ${marks[tone]}`, tone],
       [site.name, index === offset ? 'strong' : 'plain'],
-      [nodes ? `${nodes.filter(({ isOnline }) => isOnline).length}/${nodes.length}` : '', 'plain'],
+      [nodes?.length ? `${nodes.filter(({ isOnline }) => isOnline).length}/${nodes.length}` : '', 'plain'],
       ...(hasApps ? [[cut(site.view?.applications ?? '', Math.floor(width / 3)), 'plain'] as const] : []),
-      [site.error === '' ? headline : `${headline}: ${site.error}`, tone === 'good' ? 'plain' : tone],
+      ...(isOffsite ? [[site.view?.offsite?.backup ?? '', 'plain'] as const] : []),
+      [cause ? `${headline}: ${cause}` : headline, tone === 'good' ? 'plain' : tone],
     ]
   })
   return {
     head: [[`Fleet of ${sites.length} sites, worst first`, 'strong']],
-    body: table(['', 'SITE', 'ONLINE', ...(hasApps ? ['APPLICATIONS'] : []), 'STATUS'], rows, width),
+    body: table(
+      [
+        '',
+        'SITE',
+        'ONLINE',
+        ...(hasApps ? [isOffsite ? 'VERSIONS' : 'APPLICATIONS'] : []),
+        ...(isOffsite ? ['BACKUP'] : []),
+        'STATUS',
+      ],
+      rows,
+      width,
+    ),
     keys: [['Up/Down select  Enter open', 'faint']],
   }
 }

@@ -16,6 +16,8 @@ export interface SiteView {
   readonly generation: number
   /** The versions of its applications, if it has any. */
   readonly applications?: string
+  /** Only in a view from an off-site status. The two ages are as `agoText` writes them. */
+  readonly offsite?: { readonly channels: string; readonly backup: string; readonly written: string }
   readonly figures: readonly Figure[]
   /** By zone and name. */
   readonly nodes: readonly NodeView[]

@@ -99,7 +99,8 @@ export const leftOut: Readonly<Record<string, string>> = {
     'site accept, site convert, site upgrade, site forget-cluster',
   'it only reads': `status, why, events, support, get *, plan explain, role list, netcheck, wait, kubeconfig, access,
     rollout status, spec show, spec diff, backup list, recovery-key, token show, config site, config show, netboot status,
-    volume list, slots, machine status, machine disks, console, version, completion, app status, app diff`,
+    volume list, slots, machine status, machine disks, console, version, completion, app status, app diff,
+    alerts list`,
   'it is another spelling of `backup` or `upgrade`': 'backup create, rollout start',
   'it only carries other commands': 'connect, connect stdio, dashboard',
   'it works on files, without a site': `backup verify, backup config, backup identity, init, iso, config init, config validate,
@@ -108,5 +109,7 @@ export const leftOut: Readonly<Record<string, string>> = {
     'agent, forwarder, relay, netboot, machine serve-netboot, machine announce',
   "it changes one machine's disks or boot, and nothing in the plan": `install, install confirm, rollback, health, machine apply,
     machine seal, machine forget-disk, machine setup-card, machine write-release, machine mount-disks, machine fetch-config`,
+  'it calls a server outside, and changes nothing in the site': 'alerts test',
+  'it reaches no site, only off-site targets and a registry: fleet.lab.ts': 'fleet *',
   'it is about a lab': 'lab *, vm *',
 }

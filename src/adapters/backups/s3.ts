@@ -1,7 +1,7 @@
 import { createHash, createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
-import type { ClientRequest, IncomingMessage } from 'node:http'
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { buffer, text as readText } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import type { S3Target } from '../../core/ports.ts'
@@ -11,8 +11,9 @@ import { type Environment, proxyOf } from '../../system/proxy.ts'
 import { bodyStart, printable, reasonIn, Refusal, withRetries } from '../../system/refusal.ts'
 import { borrowedParts } from './file-check.ts'
 
-export interface S3Upload {
-  readonly path: string
+export type S3Upload = S3Object & ({ readonly path: string } | { readonly content: Uint8Array })
+
+interface S3Object {
   readonly bytes: number
   /** The object's name below the prefix. */
   readonly name: string
@@ -38,7 +39,8 @@ const resetsMax = 3
 /** Uploads a file with one PUT. The server checks its digests. Errors never contain a credential. */
 export async function putObject(target: S3Target, upload: S3Upload): Promise<void> {
   const [sha256, md5] = [createHash('sha256'), createHash('md5')]
-  for await (const part of borrowedParts(upload.path)) for (const hash of [sha256, md5]) hash.update(part)
+  const parts = 'path' in upload ? borrowedParts(upload.path) : [upload.content]
+  for await (const part of parts) for (const hash of [sha256, md5]) hash.update(part)
   const digests = { sha256: sha256.digest('hex'), md5: md5.digest('base64') }
   const url = urlOf(target, keyOf(target, upload.name))
   for (let resets = 0; ; resets++) {
@@ -51,7 +53,26 @@ export async function putObject(target: S3Target, upload: S3Upload): Promise<voi
   }
 }
 
-type S3Read = Pick<S3Upload, 'name' | 'signal' | 'environment'>
+/** Connections that stay open between reads. */
+export class S3Pool {
+  readonly #agents = new Map<string, Agent>()
+  readonly #closed = new AbortController()
+
+  agentFor(url: URL, environment: Environment): Agent {
+    const options = { environment, signal: this.#closed.signal, silenceMs: silence.ms, keepAlive: true }
+    if (!this.#agents.has(url.origin)) this.#agents.set(url.origin, outboundAgent(url, options))
+    return this.#agents.get(url.origin)!
+  }
+
+  close(): void {
+    this.#closed.abort()
+    for (const agent of this.#agents.values()) agent.destroy()
+  }
+}
+
+interface S3Read extends Omit<S3Object, 'bytes'> {
+  readonly pool?: S3Pool
+}
 
 export function getObject(target: S3Target, read: S3Read): AsyncIterable<Uint8Array> {
   return get(target, urlOf(target, keyOf(target, read.name)), read)
@@ -83,11 +104,12 @@ export async function listFolders(target: S3Target, read: S3Read): Promise<reado
 async function* get(
   target: S3Target,
   url: URL,
-  { signal, environment: ofMachine = {} }: S3Read,
+  { signal, environment: ofMachine = {}, pool }: S3Read,
   range?: string,
 ): AsyncGenerator<Uint8Array> {
   const environment = environmentOf(target, ofMachine)
-  const agent = outboundAgent(url, { environment, signal, silenceMs: silence.ms })
+  const agent =
+    pool?.agentFor(url, environment) ?? outboundAgent(url, { environment, signal, silenceMs: silence.ms })
   const send = async (): Promise<IncomingMessage> => {
     const headers = {
       ...signedHeaders(target, 'GET', url, { sha256: createHash('sha256').digest('hex'), md5: '' }),
@@ -102,7 +124,7 @@ async function* get(
   try {
     yield* await withRetries(send, signal)
   } finally {
-    agent.destroy()
+    if (pool === undefined) agent.destroy()
   }
 }
 
@@ -119,9 +141,10 @@ function environmentOf({ proxy }: S3Target, ofMachine: Environment): Environment
 }
 
 /** Most refusals come before the first byte is sent. */
-async function sendFile(request: ClientRequest, { path }: S3Upload): Promise<void> {
+async function sendFile(request: ClientRequest, upload: S3Upload): Promise<void> {
   await once(request, 'continue', { signal: AbortSignal.timeout(continueMsMax) }).catch(() => undefined)
-  if (!request.destroyed) await pipeline(createReadStream(path), request)
+  if (!request.destroyed)
+    await pipeline('path' in upload ? createReadStream(upload.path) : [upload.content], request)
 }
 
 async function putOnce(target: S3Target, url: URL, digests: Digests, upload: S3Upload): Promise<void> {

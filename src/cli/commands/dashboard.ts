@@ -6,19 +6,23 @@ const portFlag: Readonly<Record<'port', Flag>> = {
   port: { type: 'string', value: 'PORT', summary: 'port of the page on 127.0.0.1 (default: a free one)' },
 }
 
+export const pageFlags: Readonly<Record<'web' | 'port', Flag>> = {
+  web: { type: 'boolean', summary: 'serve a page for the browser' },
+  ...portFlag,
+}
+
 export const dashboardCommand: Command = {
   path: ['dashboard'],
   subject: 'agent',
   takesHosts: true,
   summary: 'Watch the whole site, in the terminal or in a browser',
   description: `Shows every node, what the site is waiting for, and its events and plans. Keys: 1 to 4 switch pages, the arrows scroll,
-q quits. Repeat --host to see a fleet, with one line for each site.
+q quits. Repeat --host to see several sites. \`muster fleet dashboard\` shows them without reaching any.
 
 With --web, this computer serves a page on 127.0.0.1 and prints a link that works once. With --operator-key, the
 page can admit machines, and pause or resume a rollout. You confirm a ban, a removal or an abort in this terminal.`,
   flags: {
-    web: { type: 'boolean', summary: 'serve a page for the browser' },
-    ...portFlag,
+    ...pageFlags,
     ...signingFlags,
     key: {
       ...signingFlags.key,

@@ -7,8 +7,6 @@ import { feedSite } from '../../dashboard/feed.ts'
 import type { Action } from '../../dashboard/messages.ts'
 import { servePage } from '../../dashboard/server.ts'
 import { Signer } from '../../dashboard/signer.ts'
-import { showInTerminal } from '../../dashboard/terminal.ts'
-import { plainLine, screenOf } from '../../site-view/screen.ts'
 import { remoteSocketOf, socketPathOf } from '../agent-access.ts'
 import { usage } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
@@ -16,6 +14,7 @@ import { passphraseOf } from '../operator-key.ts'
 import { reportExposure } from '../report-exposure.ts'
 import { siteSocketOf } from '../site-access.ts'
 import { operatorOf, pageOptionsOf } from './page.ts'
+import { hasScreen, showBoard } from './screen.ts'
 
 /** `muster dashboard`. */
 export async function showSites(invocation: Invocation): Promise<void> {
@@ -70,10 +69,8 @@ export async function showSites(invocation: Invocation): Promise<void> {
       board.update({ canSign: key !== undefined })
       return await servePage({ ...page, board, ...(key === undefined ? {} : { perform }) }, signal)
     }
-    const { stdin, stdout, environment } = terminal
-    if (stdout.isTTY !== true || environment['TERM'] === 'dumb') return void stdout.write(plainScreen(board))
-    ownsScreen = true
-    await showInTerminal(board, { stdin, stdout, hasColour: !environment['NO_COLOR'] }, signal)
+    ownsScreen = hasScreen(terminal)
+    await showBoard(board, terminal, signal)
   } finally {
     finished.abort()
     await Promise.all([...clients.values()].map((client) => client.close()))
@@ -99,12 +96,4 @@ function heard(board: Board, how: 'some' | 'every'): Promise<void> {
       resolve()
     })
   })
-}
-
-/** The first page, once, for a file or a pipe. */
-function plainScreen({ sites }: Board): string {
-  const rows = 30 + sites.length + (sites[0]?.view?.nodes.length ?? 0)
-  const { lines } = screenOf(sites, { site: undefined, page: 'Overview', offset: 0 }, { columns: 120, rows })
-  const texts = lines.slice(0, -2).map((line) => plainLine(line, Infinity))
-  return `${texts.join('\n').trimEnd()}\n`
 }

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { flag, path, pattern, text, whole } from './fields.ts'
+import { duration, flag, path, pattern, text, whole } from './fields.ts'
 
 type S3Key = 'endpoint' | 'region' | 'bucket' | 'prefix' | 'access_key_id' | 'secret_access_key'
 
@@ -15,7 +15,11 @@ const proxyError = 'expected true, false, or a URL such as http://proxy.example.
 export interface BackupBlock {
   directory?: string | undefined
   s3?: S3Block | undefined
+  status?: boolean | undefined
+  status_interval?: string | undefined
 }
+
+export const statusIntervalMs = { min: 5_000, usual: 300_000, max: 3_600_000 } as const
 
 /** Schema of the block `muster.backup:`. */
 export const backupSchema: z.ZodType<BackupBlock | undefined> = z
@@ -64,6 +68,11 @@ export const backupSchema: z.ZodType<BackupBlock | undefined> = z
       .describe(
         'An S3 bucket that servers upload backups to. muster never deletes there: set a lifecycle rule.',
       ),
+    status: flag(
+      'Whether the site also leaves its status there, for `muster fleet`. It is signed, but not encrypted.',
+      true,
+    ),
+    status_interval: duration('The time between two statuses, from 5s to 1h.', statusIntervalMs.usual),
   })
   .optional()
   .describe('Off-site copies of the encrypted backups. Backups on the nodes need no setting.')

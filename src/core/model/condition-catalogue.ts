@@ -1564,6 +1564,21 @@ export const conditionCatalogue = {
       },
     ],
   },
+  StatusPublished: {
+    meaning:
+      "Whether the off-site target gets the site's [status](../guides/fleet.md). Shown only on servers that write it; it never affects readiness.",
+    cases: [
+      { status: 'true', reasons: ['Published'], cause: 'The latest status was written.' },
+      {
+        status: 'false',
+        reasons: ['TargetFailed'],
+        cause:
+          'The target is unreachable, or refuses the file. This server retries, and the next one tries too.',
+        action:
+          'Check the uplink and `muster.backup`. If the target forbids overwriting, set `muster.backup.status: false`.',
+      },
+    ],
+  },
   AlertsDelivered: {
     meaning:
       'Whether [alerts and heartbeats](../guides/alerts.md) arrive. Shown only on nodes that send them; it never affects readiness.',

@@ -32,7 +32,10 @@ export function Fleet(props: {
             <li key={name}>
               <a href={props.linkTo(name)}>
                 <Mark tone={tone} />
-                <b>{name}</b>
+                <b>
+                  {name}
+                  {view?.offsite && <small>{view.offsite.channels}</small>}
+                </b>
                 <span>
                   {headline}
                   {view?.applications && ` · ${view.applications}`}
@@ -48,6 +51,12 @@ export function Fleet(props: {
                 <span class="faint number">
                   {shown.length > 0 &&
                     `${shown.filter(({ isOnline }) => isOnline).length} of ${shown.length} online`}
+                  {view?.offsite?.written && (
+                    <>
+                      <small>{view.offsite.backup ? `Backup ${view.offsite.backup}` : 'No backup'}</small>
+                      <small>{`Seen ${view.offsite.written}`}</small>
+                    </>
+                  )}
                 </span>
               </a>
             </li>

@@ -29,17 +29,7 @@ export function Overview(props: {
   )
   return (
     <>
-      <dl class="figures">
-        {view.figures.map(({ label, value, detail, tone }) => (
-          <div key={label} class={tone}>
-            <dt>{label}</dt>
-            <dd>
-              <b>{value}</b>
-              <span>{detail}</span>
-            </dd>
-          </div>
-        ))}
-      </dl>
+      <Figures view={view} />
       <div class="columns">
         <div class="wide">
           <SiteMap view={view} />
@@ -64,6 +54,22 @@ export function Overview(props: {
         </div>
       </div>
     </>
+  )
+}
+
+export function Figures({ view }: { readonly view: SiteView }): VNode {
+  return (
+    <dl class="figures">
+      {view.figures.map(({ label, value, detail, tone }) => (
+        <div key={label} class={tone}>
+          <dt>{label}</dt>
+          <dd>
+            <b>{value}</b>
+            <span>{detail}</span>
+          </dd>
+        </div>
+      ))}
+    </dl>
   )
 }
 

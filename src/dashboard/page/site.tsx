@@ -3,6 +3,7 @@ import type { SiteView } from '../../site-view/view.ts'
 import type { LabHostView } from '../messages.ts'
 import { Backups, Events, Plans, Volumes } from './history.tsx'
 import { Nodes } from './nodes.tsx'
+import { OffsiteStatus } from './offsite.tsx'
 import { Overview } from './overview.tsx'
 import { Mark } from './parts.tsx'
 
@@ -16,6 +17,7 @@ export function Site(props: {
   readonly children: ComponentChildren
 }): VNode {
   const { view, linkTo } = props
+  if (view.offsite) return <OffsiteStatus view={view} />
   const tab = tabs.find((name) => name.toLowerCase() === props.tab) ?? 'Overview'
   return (
     <>

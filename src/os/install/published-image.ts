@@ -79,7 +79,8 @@ export async function openPublishedImage(
   }
 }
 
-function decodeRelease(encoded: Uint8Array = new Uint8Array()): SignedRelease {
+/** Does not verify the signature. */
+export function decodeRelease(encoded: Uint8Array = new Uint8Array()): SignedRelease {
   try {
     return decodeStrict(signedReleaseCodec, encoded)
   } catch {

@@ -14,7 +14,7 @@ export const dockerHub = 'docker.io'
 
 const hostPattern = /^([a-z0-9]([a-z0-9.-]*[a-z0-9])?|\[[0-9a-f:]+\])(:\d{1,5})?$/i
 const componentPattern = /^[a-z0-9]+((\.|__?|-+)[a-z0-9]+)*$/
-const tagPattern = /^\w[\w.-]{0,127}$/
+export const tagPattern: RegExp = /^\w[\w.-]{0,127}$/
 export const digestPattern: RegExp = /^sha256:[0-9a-f]{64}$/
 /** The limit of registries for a host and a repository together. */
 const nameLengthMax = 255

@@ -1,9 +1,10 @@
+import { fieldsOf, parseJson, textOf } from '../../core/model/json.ts'
 import { MusterError } from '../../errors/index.ts'
 import { defaultPatience, endpointOf } from './access.ts'
 import type { RegistryOptions } from './connection.ts'
 import { Connection } from './connection.ts'
 import type { Descriptor } from './manifest.ts'
-import { digestOf } from './manifest.ts'
+import { digestOf, mediaTypes } from './manifest.ts'
 import type { RegistryReference } from './reference.ts'
 import type { FetchedManifest } from './repository.ts'
 import { fetchManifest } from './repository.ts'
@@ -52,8 +53,17 @@ export class Uploader {
   }
 
   /** Stores a manifest or an index under a tag, or else under its digest. */
-  async putManifest(content: { readonly mediaType: string }, tag?: string): Promise<Descriptor> {
-    const { open, ...descriptor } = blobOf(content.mediaType, Buffer.from(JSON.stringify(content)))
+  putManifest(content: { readonly mediaType: string }, tag?: string): Promise<Descriptor> {
+    return this.#putManifest(blobOf(content.mediaType, Buffer.from(JSON.stringify(content))), tag)
+  }
+
+  /** Gives a manifest of this repository another tag. It keeps its bytes, and so its digest and its signatures. */
+  tagManifest({ bytes, content }: FetchedManifest, tag: string): Promise<Descriptor> {
+    const implied = 'layers' in content ? mediaTypes.manifest : mediaTypes.index
+    return this.#putManifest(blobOf(textOf(fieldsOf(parseJson(bytes))['mediaType']) ?? implied, bytes), tag)
+  }
+
+  async #putManifest({ open, ...descriptor }: Blob, tag: string | undefined): Promise<Descriptor> {
     const { digest, mediaType, size } = descriptor
     await this.#connection.retrying(() =>
       this.#write(`manifests/${tag ?? digest}`, {

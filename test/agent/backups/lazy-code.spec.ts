@@ -18,7 +18,7 @@ it('no static import leads from the agent to age, zlib, S3 or an optional featur
   expect(matching(/^(age-encryption|node:zlib|@noble|@scure)|\/s3\.ts$/)).toEqual([])
   expect(
     matching(
-      /api-address\/|features\/(manifests|metrics|witness|alerts\/alerter)|os\/netboot|channel-poller/,
+      /api-address\/|features\/(fleet|manifests|metrics|witness|alerts\/alerter)|os\/netboot|channel-poller/,
     ),
   ).toEqual([])
 })

@@ -5,7 +5,7 @@ import { isFiring, isWithdrawn } from './log.ts'
 import type { Alert } from './wire.ts'
 
 /** Good time cancels bad time at this rate, so a node that keeps crashing is reported although no outage is long. */
-const forgiveness = 1 / 4
+export const forgiveness: number = 1 / 4
 
 /** An alert that returns within this time flaps. Each time, its end needs four times as long a calm. */
 const flapping = { withinMs: 86_400_000, factor: 4, timesMax: 4 }

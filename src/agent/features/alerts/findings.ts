@@ -71,7 +71,7 @@ export function findingsIn(site: SiteResource, rebooting: ReadonlySet<string>): 
 }
 
 /** A report has only the first false conditions, and many are unknown until the node is ready. */
-function isTelling(node: SiteNode): boolean {
+export function isTelling(node: SiteNode): boolean {
   const { knowledge, report } = node
   return (
     knowledge === 'current' &&

@@ -3,6 +3,7 @@ import { MusterError } from '../../../errors/index.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import { clippedWord } from '../../../api/report-limits.ts'
+import { isLockedOut } from '../site/locked-out.ts'
 import type { SiteObserver } from '../site/observer.ts'
 import { nodeNames } from '../site/report.ts'
 
@@ -17,9 +18,7 @@ export async function alertsFeature(context: Context, observer: SiteObserver): P
     config,
     observer,
     receivers: new Receivers(config, { ...context, site: clippedWord(context.token.name) || siteId, siteId }),
-    isLockedOut: () =>
-      context.connected().length === 0 &&
-      context.status().conditions.some(({ type, status }) => type === 'AccessGranted' && status === 'false'),
+    isLockedOut: () => isLockedOut(context),
     file: new JsonCache(join(context.root, stateDirectory, 'alerts.json')),
   })
   await alerter.load()

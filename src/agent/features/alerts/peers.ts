@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../core/model/ids.ts'
 import { majorityOf } from '../../../core/model/majority.ts'
 import { membersById } from '../../../core/model/member.ts'
+import type { NodeRole } from '../../../core/model/plan.ts'
 import type { NodeGlance } from '../../../core/node/node-view.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { SiteObserver } from '../site/observer.ts'
@@ -17,15 +18,17 @@ export interface Peer {
 }
 
 /** The nodes that look after alerts, in their order of precedence. The workers are for the day when all servers are down. */
-export function alertingNodes({ chain, membership }: NodeGlance): readonly NodeId[] {
+export function alertingNodes(glance: NodeGlance): readonly NodeId[] {
+  return [...liveNodes(glance, 'control-plane').slice(0, 3), ...liveNodes(glance, 'worker').slice(0, 2)]
+}
+
+/** In the order of the plan. */
+export function liveNodes({ chain, membership }: NodeGlance, wanted: NodeRole): readonly NodeId[] {
   const members = membersById(membership)
   const body = chain.newest?.plan.body
-  const alive = (body?.assignments ?? []).filter(
-    ({ nodeId }) => members.get(nodeId)?.liveness === 'alive' && !body?.access?.banned.includes(nodeId),
-  )
-  const first = (count: number, wanted: string): readonly NodeId[] =>
-    alive.flatMap(({ nodeId, role }) => (role === wanted ? nodeId : [])).slice(0, count)
-  return [...first(3, 'control-plane'), ...first(2, 'worker')]
+  return (body?.assignments ?? [])
+    .flatMap(({ nodeId, role }) => (role === wanted ? nodeId : []))
+    .filter((nodeId) => members.get(nodeId)?.liveness === 'alive' && !body?.access?.banned.includes(nodeId))
 }
 
 export function reachesMajority({ chain, membership }: NodeGlance): boolean {

@@ -89,4 +89,6 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   HostnameUnique: null,
   AllUpgraded: null,
   AlertsDelivered: null,
+  // The fleet shows such a site as silent, and BackupFailed covers a target that is down.
+  StatusPublished: null,
 }

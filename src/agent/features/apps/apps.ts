@@ -21,6 +21,7 @@ import { applicationsCurrent } from './condition.ts'
 import { Coordinator } from './coordinator.ts'
 import { Diffs } from './diffs.ts'
 import { Exchange } from './exchange.ts'
+import { type AppHealth, checkHealth } from './health.ts'
 import { Holder } from './holder.ts'
 import { Lease } from './lease.ts'
 import { Library } from './library.ts'
@@ -42,6 +43,7 @@ export interface Neighbours extends Pick<ApplierInit, 'backUpEtcd' | 'backUpVolu
 export interface Apps {
   readonly answer: SiteResponder
   items(): readonly AppItem[]
+  health(): Promise<readonly AppHealth[]>
   operations(): readonly OperationItem[]
   conditions(): readonly (ConditionDraft | undefined)[]
   readChunk(chunk: Hash): Promise<Uint8Array | undefined>
@@ -98,6 +100,7 @@ export async function openApps(context: Context, neighbours: Neighbours): Promis
   return {
     answer: (request, from) => exchange.answer(request, from),
     items: () => memory.announcement.items,
+    health: () => checkHealth(all, memory.announcement.items),
     operations: () => memory.operations,
     conditions: () => [
       applicationsCurrent(memory.announcement.items, holder.report, media.installBlocker),

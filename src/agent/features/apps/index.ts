@@ -9,6 +9,7 @@ import type { Apps, Neighbours } from './apps.ts'
 export interface AppsFeature extends Serving<'apps'> {
   /** As the servers last announced them. */
   readonly items: () => readonly AppItem[]
+  readonly health: Apps['health']
   readonly operations: Apps['operations']
 }
 
@@ -45,6 +46,7 @@ export function appsFeature(context: Context, neighbours: Neighbours): AppsFeatu
   return {
     controllers: [{ name: 'app-watch', everyMs: 3_000, reconcile }],
     items: () => apps?.items() ?? [],
+    health: async () => (await loading)?.health() ?? [],
     operations: () => apps?.operations() ?? [],
     conditions: () => apps?.conditions() ?? [],
     readChunk: async (chunk) => apps?.readChunk(chunk),

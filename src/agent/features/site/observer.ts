@@ -62,6 +62,7 @@ export class SiteObserver {
   #support: Promise<SupportFiles> | undefined
   #eventsWantedAt = Number.NEGATIVE_INFINITY
   #alerts = (): object => ({})
+  #fleet = (): object => ({})
   #cancelForgetting: (() => void) | undefined
 
   constructor(init: SiteObserverInit) {
@@ -141,6 +142,15 @@ export class SiteObserver {
     this.#alerts = state
   }
 
+  /** Whether another server writes the site's off-site status. One that never does counts as silent. */
+  askFleet<State extends object>(to: NodeId, codec: Codec<State>): Promise<State | NoAnswer> {
+    return this.#exchange.ask({ to, kind: 'fleet', events: null }, codec)
+  }
+
+  serveFleet(state: () => object): void {
+    this.#fleet = state
+  }
+
   #forget(): void {
     this.#survey.forget()
     this.#events.forget()
@@ -168,6 +178,7 @@ export class SiteObserver {
 
   async #answer({ kind, events }: Question): Promise<object> {
     if (kind === 'alerts') return this.#alerts()
+    if (kind === 'fleet') return this.#fleet()
     return kind === 'support' ? this.#ownSupport() : this.#reportBody(events)
   }
 

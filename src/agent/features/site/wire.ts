@@ -45,7 +45,7 @@ export interface Question {
   readonly to: NodeId
   /** Random, so that a signed response cannot be replayed. */
   readonly nonce: Uint8Array
-  readonly kind: 'report' | 'support' | 'alerts'
+  readonly kind: 'report' | 'support' | 'alerts' | 'fleet'
   /** With a report: at most `limit` events, and only those after this one if the node has it. */
   readonly events: { readonly limit: number; readonly run: string; readonly sequence: number } | null
 }
@@ -89,7 +89,7 @@ export const requestCodec: Codec<Request> = struct({
   question: struct({
     to: nodeId,
     nonce: bytes(16),
-    kind: oneOf('report', 'support', 'alerts'),
+    kind: oneOf('report', 'support', 'alerts', 'fleet'),
     events: nullable(struct({ limit: integer(1, sentEntriesMax), run: text(12), sequence: integer() })),
   }),
   hops: integer(0, hopsMax),

@@ -1,0 +1,96 @@
+import type { FleetRelease, SiteStatus } from '../../../api/fleet-resources.ts'
+import { clipped, clippedWord } from '../../../api/report-limits.ts'
+import type { SiteResource } from '../../../api/site-resources.ts'
+import { isChanging } from '../../../apps/record.ts'
+import type { JsonCache } from '../../../system/json-cache.ts'
+import { within } from '../../../system/time.ts'
+import type { Controller } from '../../runtime/controller.ts'
+import type { Uses } from '../../runtime/feature.ts'
+import { rebootingIn } from '../alerts/findings.ts'
+import { liveNodes } from '../alerts/peers.ts'
+import type { AppHealth } from '../apps/health.ts'
+import { isLockedOut } from '../site/locked-out.ts'
+import type { SiteObserver } from '../site/observer.ts'
+import type { HealthyTime } from './healthy-time.ts'
+import { nodesIn, problemsIn, releasesIn } from './summary.ts'
+
+const lookEveryMs = 30_000
+/** A hanging disk must not silence the site. */
+const saveMs = 1_000
+
+export interface WatcherInit extends Uses<'self' | 'glance' | 'time' | 'connected' | 'status'> {
+  readonly intervalMs: number
+  readonly observer: Pick<SiteObserver, 'refresh' | 'site'>
+  readonly checkApps: () => Promise<readonly AppHealth[]>
+  readonly scrub: (text: string) => string
+  readonly healthyTime: HealthyTime
+  readonly file: Pick<JsonCache<unknown>, 'save'>
+  /** Undefined: this node does not speak for the site. */
+  readonly onStatus: (status: SiteStatus | undefined) => void
+}
+
+/** Looks at the site on every server, so that each can take over with a healthy time of its own. */
+export class Watcher implements Controller {
+  readonly name = 'fleet-watch'
+  readonly everyMs: number
+  /** A node that has just started has yet to meet the others. */
+  readonly pausesFirst = true
+  readonly #init: WatcherInit
+  #restarts = new Map<string, number>()
+  #saving: Promise<void> | undefined
+
+  constructor(init: WatcherInit) {
+    this.#init = init
+    this.everyMs = Math.min(lookEveryMs, init.intervalMs / 2)
+  }
+
+  async reconcile(): Promise<void> {
+    const { self, glance, observer, checkApps, onStatus, healthyTime, file, time } = this.#init
+    if (!liveNodes(glance(), 'control-plane').includes(self) || isLockedOut(this.#init))
+      return onStatus(undefined)
+    const [apps] = await Promise.all([checkApps(), observer.refresh('site')])
+    onStatus(this.#observe(observer.site(), apps))
+    this.#saving ??= file.save(healthyTime.tally).finally(() => (this.#saving = undefined))
+    await within(time, saveMs, this.#saving)
+  }
+
+  #observe(site: SiteResource, apps: readonly AppHealth[]): SiteStatus {
+    const { glance, scrub, healthyTime, intervalMs } = this.#init
+    const problems = problemsIn(site, apps).map((problem) => ({
+      ...problem,
+      message: clipped(scrub(problem.message)),
+      hint: clipped(scrub(problem.hint)),
+    }))
+    const releases = releasesIn(site, glance())
+    const isRebooting = rebootingIn(site).length > 0
+    const isUpdating = isRebooting || (site.applications ?? []).some(({ step }) => isChanging(step))
+    this.#noteRestarts(isRebooting ? [] : apps)
+    healthyTime.observe({ releases: releases.map(keyOf), problem: problems[0]?.message, isUpdating })
+    return {
+      timeMs: healthyTime.tally.wallMs,
+      intervalMs,
+      cluster: site.plan?.clusterId.slice(0, 12) ?? '',
+      writer: clippedWord(site.via.name),
+      nodes: nodesIn(site),
+      releases: releases.map((release) => ({ ...release, healthyMs: healthyTime.msOf(keyOf(release)) })),
+      problems,
+      isUpdating,
+      setback: healthyTime.tally.setback,
+      backupMs: site.backups?.latest ? 1_000 * site.backups.latest.takenAt : null,
+    }
+  }
+
+  /** A pod that crashes now and then is ready at nearly every look. */
+  #noteRestarts(apps: readonly AppHealth[]): void {
+    const counts = apps.flatMap(({ name, restarts }) =>
+      Object.entries(restarts).map(([pod, count]) => [`${pod} of ${name}`, count] as const),
+    )
+    const [crashed] = counts.find(([pod, count]) => count > (this.#restarts.get(pod) ?? count)) ?? []
+    if (crashed !== undefined) this.#init.healthyTime.reset(clipped(`Pod ${crashed} restarted.`))
+    this.#restarts = new Map(counts)
+  }
+}
+
+function keyOf({ application, ids }: Pick<FleetRelease, 'application' | 'ids'>): string {
+  return [application, ...ids].join(' ')
+}
