@@ -1,10 +1,10 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|alerts|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|image-first|iso|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|alerts|fleet|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|image-first|iso|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
 // Measured only on request, as root: `site`, `alerts`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`), `application`, `app-transfer` and `app-apply`, which alone use `--k3s`; `image`,
 // `image-first`, `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
-// `registry`, which needs docker-registry and skopeo; `reflinks` (of `--gigabytes`), which needs xfsprogs.
+// `fleet`, which needs rclone; `registry`, which needs docker-registry and skopeo; `reflinks` (of `--gigabytes`), which needs xfsprogs.
 // `--wireguard-go` names a newer one. `formation` needs curl.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
 // an error; one that misses its goal is not.
@@ -22,6 +22,7 @@ import type { ClusterPart } from './bench/cluster.ts'
 import { measureCore } from './bench/core.ts'
 import type { Figure } from './bench/figures.ts'
 import { formatFigures } from './bench/figures.ts'
+import { measureFleet } from './bench/fleet.ts'
 import { measureImage, measureRebuild } from './bench/image.ts'
 import { measureIso } from './bench/iso.ts'
 import { measureLargeSite } from './bench/large-site.ts'
@@ -47,6 +48,7 @@ const measurements = [
   ...always,
   'site',
   'alerts',
+  'fleet',
   'overlay',
   'restarts',
   'nat',
@@ -104,6 +106,7 @@ if (isWanted('simulator')) figures.push(...measureSimulator(runs))
 await measureClusters()
 if (isWanted('site')) figures.push(...(await measureSite(runs, bundle, idleSeconds)))
 if (isWanted('alerts')) figures.push(...(await measureAlerts(runs, bundle)))
+if (isWanted('fleet')) figures.push(...(await measureFleet(runs, bundle)))
 if (isWanted('overlay'))
   figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
 if (isWanted('restarts')) figures.push(...(await measureRestarts(runs, bundle)))

@@ -14,6 +14,7 @@ export const features: Readonly<Record<string, Step>> = {
   'volumes on the real OS': lab('whole', 'a backup and its restore'),
   'graceful shutdown': lab('whole', 'an orderly reboot'),
   alerts: ['test/agent/alerts/receivers.system.ts', 'Alertmanager notifies once'],
+  fleets: ['test/client/fleet/fleet.system.ts', 'promotes an application'],
   packages: lab('installation', 'as a Debian package'),
   secrets: lab('secrets', 'no secret is in the bundle'),
   outsiders: lab('outsiders', 'a banned server reaches nothing'),

@@ -74,10 +74,10 @@ function problemsOf({ state, status, ...words }: FleetItem): readonly Problem[] 
     return [{ tone, title, message: words.message, hint: words.hint, nodeIds: [], progress: null }]
   return status.problems.map(({ name, severity, node, message, hint }) => ({
     tone: severity === 'critical' ? 'bad' : 'warn',
-    title: name,
+    title: node === '' ? name : `${name} (${node})`,
     message,
     hint,
-    nodeIds: node === '' ? [] : [node],
+    nodeIds: status.nodes.some((one) => one.name === node && one.isOnline) ? [node] : [],
     progress: null,
   }))
 }

@@ -200,7 +200,10 @@ function attentionLines(view: SiteView, width: number): readonly Line[] {
       ? []
       : item('busy', `Rollout ${rollout.state}, ${done}/${rollout.nodes.length} done. ${rollout.message}`)),
     ...problems.flatMap(({ tone, message, nodeIds }) =>
-      item(tone, nodeIds.length > 2 ? message : `${namesText(view, nodeIds)}: ${message}`),
+      item(
+        tone,
+        nodeIds.length === 0 || nodeIds.length > 2 ? message : `${namesText(view, nodeIds)}: ${message}`,
+      ),
     ),
   ]
 }

@@ -1,16 +1,18 @@
 // Proves with real agents, MinIO and a real registry that only a release that was healthy at the first site reaches the
 // others, and that a site reports itself without quorum and beside the previous release. Needs root.
-import { writeFileSync } from 'node:fs'
+import { readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import type { FleetItem, FleetStatus } from '../../src/api/fleet-resources.ts'
 import { gateway } from '../../src/lab/addresses.ts'
 import { labCloudConfig } from '../../src/lab/cloud-config.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { installHost } from '../../src/lab/machine/disk.ts'
+import { operatorKeyOf } from '../../src/lab/operator.ts'
 import { run } from '../../src/lab/run.ts'
-import { newNetwork, relayKeyText } from '../../src/client/operator.ts'
+import { newNetwork } from '../../src/client/operator.ts'
 import { scratchDirectory } from '../../src/system/disposable.ts'
 import { startMinio } from '../support/minio.ts'
 import { withLab } from '../support/site.ts'
@@ -18,6 +20,7 @@ import { timeFactor } from '../support/time-factor.ts'
 import { configure } from './support/gater.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { atGateway, registryFor } from './support/registry.ts'
+import { releasedProgram } from './support/release.ts'
 import { imageIn, versionOn } from './support/rollout.ts'
 
 const patience = { timeout: 180_000 * timeFactor, interval: 3_000 }
@@ -100,20 +103,67 @@ it.skipIf(isSkipped)(
       await expect.poll(() => promote('20s --dry-run'), patience).toContain('Would promote image 3')
       expect(await promote('1h')).toMatch(/^3 [^]*berlin has been healthy with it for \d+s of 1h/)
 
-      await lab.cutPower('h1')
+      await lab.kill('h1')
       await expect.poll(() => itemOf('berlin'), patience).toMatchObject({ state: 'silent' })
       expect(await promote('20s')).toMatch(/^3 [^]*berlin is silent/)
       expect([moves(), versionOn(lab, 'h2'), versionOn(lab, 'h3')]).toEqual([1, '1', '1'])
 
       await lab.start('h1')
       await expect.poll(() => itemOf('berlin'), patience).toMatchObject({ state: 'healthy' })
-      expect(await healthyMs(), 'a short outage keeps the healthy time').toBeGreaterThanOrEqual(20_000)
+      expect(await healthyMs(), 'a restart of the agent keeps the healthy time').toBeGreaterThanOrEqual(
+        20_000,
+      )
       await expect.poll(() => promote('20s'), patience).toMatch(/^0 Promoted image 3 to stable/)
       await expect
         .poll(() => fleet('status'), patience)
         .toMatch(/^0 .*\n(\w+ +healthy .* image 3 +(now|\d+[sm]) .*\n){3}/)
       expect([moves(), versionOn(lab, 'h2'), versionOn(lab, 'h3')]).toEqual([2, '3', '3'])
       process.stdout.write(await fleet('status -o wide'))
+    })
+  },
+  900_000 * timeFactor,
+)
+
+it.skipIf(isSkipped)(
+  `reports to a directory beside 0.4.0, with a new token, and without quorum${skipNote}`,
+  async () => {
+    expect(releasedProgram('0.4.0'), 'this checkout lacks the history').toBeDefined()
+    using share = scratchDirectory(join(tmpdir(), 'muster-share-'))
+    const program = [process.execPath, fileURLToPath(new URL('fixtures/either-release.ts', import.meta.url))]
+    const moreConfig = '  backup: { directory: /share }\n'
+    await withLab({ name: 'fleet-mixed', nodes: 3, program, moreConfig, startAgents: false }, async (lab) => {
+      const { fleet, itemOf } = operatorOf(lab)
+      const config = join(lab.state.directory, 'config.yaml')
+      const muster = async (words: string): Promise<string> => {
+        const { code, stdout, stderr } = await lab.exec('h1', ['muster', ...words.split(' ')])
+        expect(code, stderr).toBe(0)
+        return stdout
+      }
+      for (const { root } of lab.hosts) symlinkSync(share.path, join(root, 'share'))
+      writeFileSync(join(lab.hosts[0]!.root, 'old-release'), '0.4.0')
+      await Promise.all(lab.hosts.map(({ name }) => lab.start(name)))
+      await fleet(`add ${config} --name shop --directory ${share.path}`)
+      await expect
+        .poll(() => fleet('status -o wide'), patience)
+        .toMatch(/shop +healthy .* 3\/3 .* 0\.4\.0\/\d/)
+
+      const before = readdirSync(share.path).filter((name) => name.endsWith('.age'))
+      await muster(`backup create ${lab.state.directory}/backup.age`)
+      const isCopied = (): boolean =>
+        readdirSync(share.path).some((name) => name.endsWith('.age') && !before.includes(name))
+      await expect.poll(isCopied, patience).toBe(true)
+      await expect.poll(() => itemOf('shop'), patience).toMatchObject({ state: 'healthy' })
+
+      const { writer } = (await itemOf('shop')).status!
+      const [token] = /muster\d-\S+/.exec(await muster(`token rotate --key ${operatorKeyOf(lab.state)}`))!
+      await expect.poll(() => fleet('status'), patience).toContain('If the site has a new token')
+      writeFileSync(config, `#cloud-config\nmuster:\n  token: ${token}\n${moreConfig}`)
+      await fleet(`add ${config}`)
+
+      for (const host of ['h1', writer]) await lab.cutPower(host)
+      const problems = async () => (await itemOf('shop')).status?.problems.map(({ name }) => name)
+      await expect.poll(problems, patience).toContain('QuorumLost')
+      process.stdout.write(await fleet('status'))
     })
   },
   900_000 * timeFactor,

@@ -2,7 +2,7 @@ import { clippedWord } from '../../api/report-limits.ts'
 import { openPublishedPack } from '../../apps/registry.ts'
 import { readRelease } from '../../apps/release.ts'
 import { releaseIn } from '../../apps/request.ts'
-import { isSignedByOperator } from '../../components/fleet.ts'
+import { verifier } from '../../components/app-tools.ts'
 import { MusterError } from '../../errors/index.ts'
 import { decodeRelease } from '../../os/install/published-image.ts'
 import { manifestBytesMax } from '../../os/model/manifest.ts'
@@ -35,7 +35,6 @@ export async function readCandidate(
   const reference = referenceText({ ...channel, digest })
   if ('layers' in content) {
     await using pack = (await openPublishedPack(reference, options))!
-    const verifier = { verifyOperator: isSignedByOperator }
     const { id, name, version } = await readRelease(
       pack.head.apps.map(releaseIn)[0] ?? '',
       pack.read,

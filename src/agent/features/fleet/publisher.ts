@@ -42,14 +42,15 @@ export class Publisher implements Controller {
   }
 
   async reconcile(): Promise<void> {
-    const { time, intervalMs } = this.#init
+    const { time, intervalMs, view } = this.#init
     const status = this.#offered
     if (status === undefined || (await this.#isPreceded())) {
       this.#written = this.condition = undefined
       return
     }
-    const isDue = this.#written?.news !== newsOf(status) || this.#ageMs() >= 0.9 * intervalMs
-    if (isDue && time.now() >= this.#retryAt) await this.#write(status)
+    const news = newsOf(status, view().secrets[0])
+    const isDue = this.#written?.news !== news || this.#ageMs() >= 0.9 * intervalMs
+    if (isDue && time.now() >= this.#retryAt) await this.#write(status, news)
   }
 
   #ageMs(): number {
@@ -65,13 +66,13 @@ export class Publisher implements Controller {
     return answers.some((answer) => typeof answer !== 'string' && answer.isWriting)
   }
 
-  async #write(status: SiteStatus): Promise<void> {
+  async #write(status: SiteStatus, news: string): Promise<void> {
     const { self, view, token, writeStatus, time, signal } = this.#init
     const { networkId, secrets } = view()
     const content = signStatus(status, secrets[0] === undefined ? token.secret : fromHex(secrets[0]))
     try {
       await writeStatus({ name: statusName(networkId), content, writer: self }, signal)
-      this.#written = { at: time.now(), news: newsOf(status) }
+      this.#written = { at: time.now(), news }
       this.condition = draft(
         'StatusPublished',
         'true',
@@ -93,10 +94,11 @@ export class Publisher implements Controller {
 }
 
 /** What must not wait for the next interval. */
-function newsOf({ problems, releases, isUpdating }: SiteStatus): string {
+function newsOf({ problems, releases, isUpdating }: SiteStatus, secret: string | undefined): string {
   return JSON.stringify([
     problems.map(({ name, node }) => [name, node]),
     releases.map(({ ids, channel, healthyMs }) => [ids, channel, healthyMs === 0]),
     isUpdating,
+    secret,
   ])
 }

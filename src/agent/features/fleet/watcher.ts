@@ -62,9 +62,10 @@ export class Watcher implements Controller {
       hint: clipped(scrub(problem.hint)),
     }))
     const releases = releasesIn(site, glance())
-    const isRebooting = rebootingIn(site).length > 0
-    const isUpdating = isRebooting || (site.applications ?? []).some(({ step }) => isChanging(step))
-    this.#noteRestarts(isRebooting ? [] : apps)
+    const isUpdating =
+      rebootingIn(site).length > 0 || (site.applications ?? []).some(({ step }) => isChanging(step))
+    this.#noteReboots(site)
+    this.#noteRestarts(apps)
     healthyTime.observe({ releases: releases.map(keyOf), problem: problems[0]?.message, isUpdating })
     return {
       timeMs: healthyTime.tally.wallMs,
@@ -78,6 +79,16 @@ export class Watcher implements Controller {
       setback: healthyTime.tally.setback,
       backupMs: site.backups?.latest ? 1_000 * site.backups.latest.takenAt : null,
     }
+  }
+
+  /** A node that panics now and then is back before that counts as a problem. */
+  #noteReboots({ nodes }: SiteResource): void {
+    const { healthyTime } = this.#init
+    const longestMs = Math.max(...healthyTime.tally.releases.map(({ healthyMs }) => healthyMs))
+    const booted = nodes.find(
+      ({ report, ageMs }) => report?.usage && 1_000 * report.usage.uptimeSeconds + (ageMs ?? 0) < longestMs,
+    )
+    if (booted !== undefined) healthyTime.reset(`${booted.name} booted.`)
   }
 
   /** A pod that crashes now and then is ready at nearly every look. */
