@@ -10,6 +10,7 @@ import { AwsV4Signer } from 'aws4fetch'
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { writeRelease } from '../../simulations/sequences/site/apps.ts'
 import { putObject } from '../../src/adapters/backups/s3.ts'
+import { StatusReader, writeStatus } from '../../src/adapters/backups/status-files.ts'
 import { fetchBytes } from '../../src/adapters/fetch.ts'
 import { appPaths } from '../../src/apps/places.ts'
 import { readRelease } from '../../src/apps/release.ts'
@@ -116,6 +117,23 @@ it('gets a release back from the bucket', async () => {
   expect(await readRelease(releaseIn(pack!.head.apps[0]!)!, pack!.read, verifier)).toMatchObject({
     version: '1',
   })
+})
+
+it('replaces a status in a locked bucket through the proxy, and reads it over one tunnel', async () => {
+  copyFileSync(at('public.crt'), at('store.crt'))
+  const [{ signal }, environment, before] = [new AbortController(), { https_proxy: proxy }, proxyLog().length]
+  const s3 = { ...credentials, endpoint, bucket: 'locked', prefix: 'north', proxy: true }
+  using reader = new StatusReader(100, environment, signal)
+  for (const text of ['first', 'second']) {
+    const file = { name: 'status.json', content: Buffer.from(text), writer: '' }
+    await writeStatus(file, { s3, directory: undefined, environment }, '', signal)
+    expect(String(await reader.fromBucket(s3, file.name))).toBe(text)
+  }
+  expect(
+    proxyLog()
+      .slice(before)
+      .match(/CONNECT 0\.0\.0\.0/g),
+  ).toHaveLength(3)
 })
 
 it('uses the proxy for downloads, and for uploads only on request', async () => {

@@ -66,7 +66,7 @@ off-site target, but no secret. Run this again when a site has a new token. See 
     path: ['fleet', 'promote'],
     summary: 'Move a release to the next channel once it has proven healthy',
     description: `Gives NEXT, a tag of the same repository, the image or application that the first channel has. Every site of the first
-channel must have run it healthily for the stated time; otherwise the exit code is 3. Uses the logins of Docker or Podman.`,
+channel must have run it healthily for the stated time, or the exit code is 3. Uses the logins of Docker or Podman.`,
     positionals: [{ name: 'oci:REGISTRY/REPO:TAG' }, { name: 'NEXT' }],
     flags: {
       'healthy-for': {

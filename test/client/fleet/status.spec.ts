@@ -1,7 +1,10 @@
 // Proves what `muster fleet status` believes of the files at an off-site target.
+import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { StatusReader } from '../../../src/components/fleet.ts'
 import { newSecret, tokenOf, tokenPrimitives } from '../../../src/components/keys.ts'
 import { rotated } from '../../../src/core/token/key-schedule.ts'
 import { formatToken } from '../../../src/core/token/text.ts'
@@ -108,5 +111,20 @@ it('refuses sites that it could not tell apart, show or read', async () => {
   expect(await run('add', fleet.site('oslo', { directory: '/mnt', status: false }).config)).toContain(
     'is false',
   )
+  expect(await run('add', fleet.site('oslo', { directory: '/mnt', status_interval: '2h' }).config)).toContain(
+    'has errors',
+  )
   expect(await run('remove', 'oslo')).toContain('has no site named oslo')
+})
+
+it('stops asking an endpoint that keeps failing', async () => {
+  let requests = 0
+  await using server = createServer((socket) => void (requests++, socket.destroy())).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const target = { endpoint, region: 'r', bucket: 'b', prefix: '', accessKeyId: 'a', secretAccessKey: 's' }
+  using reader = new StatusReader(100, {}, new AbortController().signal)
+  for (let site = 0; site < 40; site++)
+    await expect(reader.fromBucket(target, 'status')).rejects.toThrow('127.0.0.1')
+  expect(requests).toBe(32)
 })
