@@ -278,4 +278,5 @@ export const cases: readonly Sequence[] = [
     ],
     hasFolder: false,
   },
+  fixed('fleet-sees-failing-pods', { nodes: 1 }, 'app apply', 'pods fail after their release'),
 ]

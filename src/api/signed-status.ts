@@ -1,4 +1,5 @@
 import { createPrivateKey, createPublicKey, hkdfSync, type KeyObject, sign, verify } from 'node:crypto'
+import { promisify } from 'node:util'
 import {
   boolean,
   type Codec,
@@ -31,6 +32,8 @@ const label = 'muster/fleet-status/1'
 const envelope = /^\{"signature":"([0-9a-f]{128})","status":(.*)\}\n$/s
 /** What precedes the seed of an Ed25519 key in PKCS #8. */
 const seedPrefix = Buffer.from('302e020100300506032b657004220420', 'hex')
+
+const verifyInPool = promisify(verify)
 
 const word = lineCodec(wordLengthMax)
 const sentence = lineCodec(sentenceLengthMax)
@@ -96,12 +99,16 @@ export function signStatus(status: SiteStatus, secret: Uint8Array): Buffer {
   return Buffer.from(`{"signature":"${signature}","status":${json}}\n`)
 }
 
-/** @param key as `statusKeyOf` returns it */
-export function verifyStatus(stored: Buffer, key: string): SiteStatus | 'malformed' | 'forged' {
+/** Verifies on the thread pool, while the next statuses arrive. @param key as `statusKeyOf` returns it */
+export async function verifyStatus(
+  stored: Buffer,
+  key: string,
+): Promise<SiteStatus | 'malformed' | 'forged'> {
   const [, signature, json] = envelope.exec(stored.toString()) ?? []
   if (signature === undefined || json === undefined) return 'malformed'
   const jwk = { kty: 'OKP', crv: 'Ed25519', x: Buffer.from(key, 'hex').toString('base64url') }
-  if (!verify(null, Buffer.from(label + json), { key: jwk, format: 'jwk' }, Buffer.from(signature, 'hex')))
+  const publicKey = createPublicKey({ key: jwk, format: 'jwk' })
+  if (!(await verifyInPool(null, Buffer.from(label + json), publicKey, Buffer.from(signature, 'hex'))))
     return 'forged'
   return orElse(() => decodeTree(statusCodec, parseJson(json)), undefined) ?? 'malformed'
 }

@@ -1,6 +1,7 @@
 import type { Owner } from '../owner.ts'
 import { access } from './access.ts'
 import { apps } from './apps.ts'
+import { fleet } from './fleet.ts'
 import { fromKubernetes } from './kubernetes.ts'
 import { followKeysPage } from './manual.ts'
 import type { OperationName } from './names.ts'
@@ -13,6 +14,7 @@ import { volumeFaults, volumes } from './volumes.ts'
 export const operations: Readonly<Record<OperationName, (owner: Owner) => Promise<unknown>>> = {
   ...access,
   ...apps,
+  ...fleet,
   ...fromKubernetes,
   ...nodes,
   ...recovery,

@@ -82,6 +82,7 @@ export type OperationName =
   | VolumeFault
   | (typeof appOperations)[number]
   | 'keys.md'
+  | 'pods fail after their release'
 
 /** The sections of docs/guides/keys.md that have commands. */
 export const keySections = [

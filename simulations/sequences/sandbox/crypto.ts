@@ -30,11 +30,17 @@ export function virtualiseCrypto(): void {
       signed.set(nameOf(key, signature), data)
       return signature
     },
-    verify: (algorithm: null, data: Uint8Array, key: KeyObject, signature: Uint8Array) => {
+    verify: (
+      algorithm: null,
+      data: Uint8Array,
+      key: KeyObject,
+      signature: Uint8Array,
+      done?: (error: null, isValid: boolean) => void,
+    ) => {
       const known = signed.get(nameOf(key, signature))
-      return (
+      const isValid =
         (known !== undefined && Buffer.compare(known, data) === 0) || verify(algorithm, data, key, signature)
-      )
+      return done ? done(null, isValid) : isValid
     },
   })
   replace(Math, { random: () => Process.current.random.unit() })

@@ -1,4 +1,4 @@
-import { createHash, createHmac } from 'node:crypto'
+import { createHash, createHmac, createSecretKey, type KeyObject } from 'node:crypto'
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
@@ -214,11 +214,22 @@ function signedHeaders(
     scope.join('/'),
     createHash('sha256').update(request).digest('hex'),
   ]
-  let key = Buffer.from(`AWS4${target.secretAccessKey}`)
-  for (const part of [...scope, signed.join('\n')]) key = createHmac('sha256', key).update(part).digest()
+  const signature = createHmac('sha256', signingKeyOf(target, scope)).update(signed.join('\n')).digest('hex')
   const credential = [target.accessKeyId, ...scope].join('/')
-  const authorization = `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=${names}, Signature=${key.toString('hex')}`
+  const authorization = `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=${names}, Signature=${signature}`
   return { ...headers, authorization }
+}
+
+/** A fleet is read with one key, and deriving it costs more than the rest of a request. */
+let lastKey: { readonly of: string; readonly key: KeyObject } | undefined
+
+function signingKeyOf({ secretAccessKey }: S3Target, scope: readonly string[]): KeyObject {
+  const of = [...scope, secretAccessKey].join('/')
+  if (lastKey?.of === of) return lastKey.key
+  let key = Buffer.from(`AWS4${secretAccessKey}`)
+  for (const part of scope) key = createHmac('sha256', key).update(part).digest()
+  lastKey = { of, key: createSecretKey(key) }
+  return lastKey.key
 }
 
 function encodeSegment(segment: string): string {

@@ -36,12 +36,12 @@ interface Times {
   readonly seenMs: number
 }
 
-/** Decides what to believe of what was found at a site's off-site target. Pure. */
-export function assess(
+/** Decides what to believe of what was found at a site's off-site target. */
+export async function assess(
   site: FleetSite,
   stored: StoredStatus | { readonly fault: string },
   times: Times,
-): FleetItem {
+): Promise<FleetItem> {
   const item = { name: site.name, channels: site.channels }
   if (typeof stored === 'object' && 'fault' in stored) {
     const message = clipped(sentence(`its status cannot be read: ${stored.fault}`))
@@ -51,7 +51,7 @@ export function assess(
       status: null,
     }
   }
-  const status = typeof stored === 'string' ? stored : verifyStatus(stored, site.key)
+  const status = typeof stored === 'string' ? stored : await verifyStatus(stored, site.key)
   if (typeof status === 'string') return { ...item, ...withoutStatus[status], status: null }
   return { ...item, ...(byDate(status, times) ?? byContent(status, site)), status }
 }

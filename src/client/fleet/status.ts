@@ -50,7 +50,7 @@ export async function readFleet(
     for (const site of queue) {
       const stored = await read(site).catch((error: unknown) => ({ fault: messageOf(error) }))
       signal.throwIfAborted()
-      const item = assess(site, stored, { nowMs: Date.now(), seenMs: Number(seen[site.network] ?? 0) })
+      const item = await assess(site, stored, { nowMs: Date.now(), seenMs: Number(seen[site.network] ?? 0) })
       if (item.status !== null && item.state !== 'invalid') seen[site.network] = item.status.timeMs
       items.push(item)
     }

@@ -5,7 +5,6 @@ import { HealthyTime } from '../../../src/agent/features/fleet/healthy-time.ts'
 import { Publisher, type PublisherInit } from '../../../src/agent/features/fleet/publisher.ts'
 import { Watcher, type WatcherInit } from '../../../src/agent/features/fleet/watcher.ts'
 import type { SiteStatus } from '../../../src/api/fleet-resources.ts'
-import { statusKeyOf, verifyStatus } from '../../../src/api/signed-status.ts'
 import type { Health } from '../../../src/apps/ports.ts'
 import { runControllers } from '../../support/controllers.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
@@ -99,7 +98,7 @@ class ReportingSite {
       },
       writeStatus: async ({ content }: { content: Buffer }) => {
         if (self === this.withoutUplink) throw new Error('no route')
-        this.written.push(verifyStatus(content, statusKeyOf(secret)) as SiteStatus)
+        this.written.push((JSON.parse(String(content)) as { status: SiteStatus }).status)
       },
     }
   }

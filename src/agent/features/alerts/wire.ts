@@ -1,6 +1,12 @@
 import type { AlertItem } from '../../../api/alert-resources.ts'
 import { type Codec, integer, list, nullable, oneOf, struct } from '../../../core/model/codec.ts'
-import { codeCodec, lineCodec, sentenceLengthMax, timeCodec, wordLengthMax } from '../../../api/report-limits.ts'
+import {
+  codeCodec,
+  lineCodec,
+  sentenceLengthMax,
+  timeCodec,
+  wordLengthMax,
+} from '../../../api/report-limits.ts'
 
 // What alerting nodes tell each other. Each also keeps the alerts in alerts.json.
 

@@ -49,7 +49,11 @@ export function problemsIn(site: SiteResource, apps: readonly AppHealth[]): read
     ),
   ].map((problem): FleetProblem => ({ ...problem, severity: 'warning' }))
   return [...found, ...(rebooting.size > 0 ? [] : symptoms)]
-    .toSorted((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical'))
+    .toSorted(
+      (a, b) =>
+        Number(b.severity === 'critical') - Number(a.severity === 'critical') ||
+        Number(b.node === '') - Number(a.node === ''),
+    )
     .slice(0, listMax)
     .map(({ name, severity, node, message, hint }) => ({ name, severity, node, message, hint }))
 }
