@@ -82,6 +82,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     config.k3s.enabled && context.servicePorts
       ? await servicesFeature(context, context.servicePorts, site.observer)
       : undefined
+  const { writeStatus } = context.backupFiles
   const features = assemble([
     clock,
     apiAddress,
@@ -105,6 +106,17 @@ export async function createFeatures(context: Context): Promise<Features> {
       rolloutObjectFeature(context, { watch: holds, events, isServing, system: releases.system }),
     site,
     await alertsFeature(context, site.observer),
+    // A witness has no Kubernetes API at which to check the applications.
+    writeStatus &&
+      !isWitness &&
+      (await (
+        await import('./features/fleet/index.ts')
+      ).fleetFeature(context, {
+        writeStatus,
+        observer: site.observer,
+        checkApps: apps.health,
+        scrub: events.scrub,
+      })),
     clusterFeature(context, events),
     statusFeature(context, events, apiAddress, services),
     config.metrics &&

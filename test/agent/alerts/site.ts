@@ -93,7 +93,7 @@ export class AlertingSite {
       observer: {
         refresh: async () => undefined,
         site: () => this.#siteFrom(self, livenessOf),
-        askAlerts: async (to: string, codec: Codec<object>) =>
+        ask: async (to: string, _topic: string, codec: Codec<object>) =>
           decodeStrict(codec, encodeCanonical(this.nodes.get(to)!.alerter.state())),
       },
       receivers: {

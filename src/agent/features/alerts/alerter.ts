@@ -32,7 +32,7 @@ const failuresBeforeSilence = 20
 
 export interface AlerterInit extends Uses<'self' | 'glance' | 'time' | 'logger' | 'signal'> {
   readonly config: AlertsConfig
-  readonly observer: Pick<SiteObserver, 'askAlerts' | 'refresh' | 'site'>
+  readonly observer: Pick<SiteObserver, 'ask' | 'refresh' | 'site'>
   readonly receivers: Pick<Receivers, 'notify' | 'beat'>
   /** Such a node still has its old plan. It would report all others as dead, and keep the heartbeat going. */
   readonly isLockedOut: () => boolean

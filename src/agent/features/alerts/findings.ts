@@ -1,7 +1,7 @@
 import type { SiteNode, SiteResource } from '../../../api/site-resources.ts'
 import { isFinal } from '../../../apps/record.ts'
 import type { ConditionType } from '../../../core/model/condition-catalogue.ts'
-import { clipped, listMax } from '../site/limits.ts'
+import { clipped, listMax } from '../../../api/report-limits.ts'
 import { nodeUnreachable, quorumLost, rolloutStalled, type Rule, rules, stalls } from './rules.ts'
 import type { Problem } from './wire.ts'
 
@@ -71,7 +71,7 @@ export function findingsIn(site: SiteResource, rebooting: ReadonlySet<string>): 
 }
 
 /** A report has only the first false conditions, and many are unknown until the node is ready. */
-function isTelling(node: SiteNode): boolean {
+export function isTelling(node: SiteNode): boolean {
   const { knowledge, report } = node
   return (
     knowledge === 'current' &&

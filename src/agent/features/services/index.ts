@@ -27,7 +27,7 @@ export async function servicesFeature(
     podsWork: () => runsApplications(status().conditions),
   })
   await watch.load()
-  observer.serveIngresses(() => watch.answer)
+  observer.serve('ingresses', () => watch.answer)
   const { mdnsName } = config
   const announcer = new Announcer({
     ...context,

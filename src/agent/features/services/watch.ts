@@ -25,7 +25,7 @@ export interface Known extends ServiceListing {
 
 interface WatchInit extends Uses<'glance' | 'now' | 'self'> {
   readonly ports: Pick<ServicePorts, 'listServices' | 'listIngressHosts'>
-  readonly observer: Pick<SiteObserver, 'askIngresses'>
+  readonly observer: Pick<SiteObserver, 'ask'>
   readonly file: Pick<JsonCache<Known>, 'load' | 'save'>
   readonly podsWork: () => boolean
 }
@@ -100,7 +100,7 @@ export class ServiceWatch implements Controller {
   async #askServers(nodes: readonly PodNode[]): Promise<readonly IngressHost[] | undefined> {
     for (const { nodeId, isServer, isDown, version } of nodes) {
       if (!isServer || isDown || announced(version).level < 5) continue
-      const answer = await this.#init.observer.askIngresses(nodeId, hostsCodec)
+      const answer = await this.#init.observer.ask(nodeId, 'ingresses', hostsCodec)
       if (typeof answer === 'object') return answer.hosts
     }
     return undefined

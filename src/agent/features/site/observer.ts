@@ -24,7 +24,7 @@ import { knowledgeOf, presentSite, siteNodeIds } from './present-site.ts'
 import { nodeReport } from './report.ts'
 import { SiteEvents } from './site-events.ts'
 import { Survey } from './survey.ts'
-import type { Question, ReportBody } from './wire.ts'
+import type { Question, ReportBody, Topic } from './wire.ts'
 import { supportCodec } from './wire.ts'
 
 /** A request waits this long for the other nodes. Those that have not responded by then show as pending. */
@@ -61,8 +61,7 @@ export class SiteObserver {
   #report: { readonly report: NodeReport; readonly at: Instant } | undefined
   #support: Promise<SupportFiles> | undefined
   #eventsWantedAt = Number.NEGATIVE_INFINITY
-  #alerts = (): object => ({})
-  #ingresses = (): object => ({})
+  readonly #topics = new Map<Topic, () => object>()
   #cancelForgetting: (() => void) | undefined
 
   constructor(init: SiteObserverInit) {
@@ -133,21 +132,13 @@ export class SiteObserver {
       : { ...resource, knowledge: 'current', files }
   }
 
-  /** What another node knows of the site's alerts. One that sends none counts as silent. */
-  askAlerts<State extends object>(to: NodeId, codec: Codec<State>): Promise<State | NoAnswer> {
-    return this.#exchange.ask({ to, kind: 'alerts', events: null }, codec)
+  /** A node that does not serve the topic counts as silent. */
+  ask<Answer extends object>(to: NodeId, topic: Topic, codec: Codec<Answer>): Promise<Answer | NoAnswer> {
+    return this.#exchange.ask({ to, kind: topic, events: null }, codec)
   }
 
-  serveAlerts(state: () => object): void {
-    this.#alerts = state
-  }
-
-  askIngresses<Hosts extends object>(to: NodeId, codec: Codec<Hosts>): Promise<Hosts | NoAnswer> {
-    return this.#exchange.ask({ to, kind: 'ingresses', events: null }, codec)
-  }
-
-  serveIngresses(hosts: () => object): void {
-    this.#ingresses = hosts
+  serve(topic: Topic, answer: () => object): void {
+    this.#topics.set(topic, answer)
   }
 
   #forget(): void {
@@ -176,9 +167,8 @@ export class SiteObserver {
   }
 
   async #answer({ kind, events }: Question): Promise<object> {
-    if (kind === 'alerts') return this.#alerts()
-    if (kind === 'ingresses') return this.#ingresses()
-    return kind === 'support' ? this.#ownSupport() : this.#reportBody(events)
+    if (kind === 'report') return this.#reportBody(events)
+    return kind === 'support' ? this.#ownSupport() : (this.#topics.get(kind)?.() ?? {})
   }
 
   #reportBody(events: Question['events']): ReportBody {

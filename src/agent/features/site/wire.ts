@@ -26,7 +26,7 @@ import {
   sentenceLengthMax,
   timeCodec,
   wordLengthMax,
-} from './limits.ts'
+} from '../../../api/report-limits.ts'
 
 // The requests and responses of `/muster/site/1`, as CBOR (docs/internals/protocol.md). A response names no node as its author: it
 // counts for the node that was asked.
@@ -40,12 +40,15 @@ export const supportLengthMax = 100_000
 /** The most nodes that pass a request on. */
 export const hopsMax = 32
 
+/** A question that another feature answers. */
+export type Topic = 'alerts' | 'fleet' | 'ingresses'
+
 /** What one node wants to know of another. */
 export interface Question {
   readonly to: NodeId
   /** Random, so that a signed response cannot be replayed. */
   readonly nonce: Uint8Array
-  readonly kind: 'report' | 'support' | 'alerts' | 'ingresses'
+  readonly kind: 'report' | 'support' | Topic
   /** With a report: at most `limit` events, and only those after this one if the node has it. */
   readonly events: { readonly limit: number; readonly run: string; readonly sequence: number } | null
 }
@@ -57,7 +60,7 @@ export interface Request {
 }
 
 export interface Response {
-  /** A `ReportBody`, `SupportFiles`, an `AlertState` or the hosts of Ingresses. */
+  /** A `ReportBody`, `SupportFiles`, or the answer on a `Topic`. */
   readonly body: Uint8Array
   /** Over question and body; empty if the request was not passed on. */
   readonly signature: Signature
@@ -89,7 +92,7 @@ export const requestCodec: Codec<Request> = struct({
   question: struct({
     to: nodeId,
     nonce: bytes(16),
-    kind: oneOf('report', 'support', 'alerts', 'ingresses'),
+    kind: oneOf('report', 'support', 'alerts', 'fleet', 'ingresses'),
     events: nullable(struct({ limit: integer(1, sentEntriesMax), run: text(12), sequence: integer() })),
   }),
   hops: integer(0, hopsMax),
