@@ -105,7 +105,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     config.k3s.enabled &&
       rolloutObjectFeature(context, { watch: holds, events, isServing, system: releases.system }),
     site,
-    await alertsFeature(context, site.observer),
+    await alertsFeature(context, site.observer, isWitness ? async () => [] : apps.health),
     // A witness has no Kubernetes API at which to check the applications.
     writeStatus &&
       !isWitness &&

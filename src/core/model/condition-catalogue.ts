@@ -1637,6 +1637,19 @@ export const conditionCatalogue = {
       },
     ],
   },
+  ApplicationsReady: {
+    meaning:
+      'Whether the workloads of the running applications are ready. Shown only on the servers of a site with [alerts](../guides/alerts.md); it never affects readiness.',
+    cases: [
+      { status: 'true', reasons: ['Ready'], cause: 'All workloads for which a release waits are ready.' },
+      {
+        status: 'false',
+        reasons: ['NotReady'],
+        cause: 'A workload lacks ready pods, or Kubernetes does not tell.',
+        action: 'Check its pods with kubectl.',
+      },
+    ],
+  },
   AlertsDelivered: {
     meaning:
       'Whether [alerts and heartbeats](../guides/alerts.md) arrive. Shown only on nodes that send them; it never affects readiness.',

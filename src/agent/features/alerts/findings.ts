@@ -53,7 +53,8 @@ export function findingsIn(site: SiteResource, rebooting: ReadonlySet<string>): 
       // The node that knew of it may have gone since.
       const mayBeUnseen = symptoms.has(name) && absent.some(({ since }) => site.now - since < firedAgoMs)
       const isRetried =
-        name === rules.ApplicationsCurrent?.name && site.applications?.some(({ step }) => !isFinal(step))
+        [rules.ApplicationsCurrent?.name, rules.ApplicationsReady?.name].includes(name) &&
+        site.applications?.some(({ step }) => !isFinal(step))
       return (
         !isDisturbed &&
         !mayBeUnseen &&

@@ -43,6 +43,7 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   ServicesReachable: podsFailing,
   DnsResolves: podsFailing,
   ApplicationsCurrent: { ...warning('ApplicationFailed', 'site'), local: ['ImagesMissing'] },
+  ApplicationsReady: { ...warning('ApplicationUnhealthy', 'site'), isSymptom: true },
   ManifestsCurrent: { ...warning('ManifestsDiffer', 'node'), except: ['ConfigOutdated'] },
   RolledOut: warning('RolloutHalted', 'site'),
   BackedUp: { ...warning('BackupFailed', 'site'), isSymptom: true },

@@ -43,7 +43,7 @@ export function problemsIn(site: SiteResource, apps: readonly AppHealth[]): read
       hint: '`muster why` shows more.',
     })),
     ...apps.flatMap(({ fault }) =>
-      fault === undefined
+      fault === undefined || found.some(({ message }) => message.includes(fault))
         ? []
         : { name: 'ApplicationUnhealthy', node: '', message: fault, hint: 'Check its pods with kubectl.' },
     ),
