@@ -38,7 +38,7 @@ describe('three servers with an address', () => {
     scenario(
       `a power cut of ${host}, whose return moves nothing (kube-vip 318, MetalLB 733)`,
       async (lab) => {
-        await cut(lab, [host])
+        await cut([host])
         const holder = await holderOf(lab)
         await restart(lab, [host])
         expect(await holderOf(lab)).toBe(holder)
@@ -49,7 +49,7 @@ describe('three servers with an address', () => {
     const holder = await holderOf(lab)
     const last = all.find((host) => host !== holder)!
     const others = all.filter((host) => host !== last)
-    await cut(lab, others)
+    await cut(others)
     // Longer than every lease.
     await sleep(70_000)
     await lab.restart(last, 'SIGKILL')
@@ -140,9 +140,9 @@ describe('a server and a worker without an address', () => {
     await restart(lab, [])
     const said = await statuses(lab)
     const [worker] = hostsOf(said, 'worker')
-    await cut(lab, [worker!])
+    await cut([worker!])
     await restart(lab, [worker!])
-    await cut(lab, hostsOf(said, 'control-plane'))
+    await cut(hostsOf(said, 'control-plane'))
     await expect
       .poll(() => avahi.resolve('orders.local'), patience)
       .toBe(address4Of(Number(worker!.slice(1))))
@@ -156,7 +156,7 @@ async function startTill(lab: Lab): Promise<void> {
   till = new Till(lab, avahi, url)
 }
 
-async function cut(lab: Lab, hosts: readonly string[]): Promise<void> {
+async function cut(hosts: readonly string[]): Promise<void> {
   const seconds = await till.afterPowerCut(hosts)
   process.stdout.write(
     `         without ${hosts.join(' and ')}, every request is served after ${seconds.toFixed(1)} s\n`,

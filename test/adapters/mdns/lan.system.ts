@@ -94,9 +94,10 @@ describe.skipIf(!canNetns).concurrent('on a LAN (needs root)', { timeout: 120_00
   })
 
   it('no node takes the own address of another (kube-vip 1288)', async (context) => {
+    const { expect } = context
     const { start } = await lanOf('own', context)
     const nodes = [0, 1].map((index) => start(index, '10.9.0.2'))
-    await context.expect
+    await expect
       .poll(() => nodes.map(({ lines }) => lines.at(-1)), patience)
       .toMatchObject([
         { isHere: false, blocker: { reason: 'AddressInUse' } },

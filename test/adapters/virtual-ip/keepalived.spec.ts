@@ -58,7 +58,9 @@ const exec: RunProgram = async (argv) => {
   return { exitCode: 0, stdout: JSON.stringify(neighbours), stderr: '' }
 }
 
-function create(init: { address?: string; device?: string; vrrpId?: number } = {}): ApiAddress {
+function create(
+  init: { address?: string; bits?: number; device?: string; vrrpId?: number } = {},
+): ApiAddress {
   const services = {
     start: async (unit: ServiceUnit) => {
       started.push(unit)
