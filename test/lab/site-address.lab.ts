@@ -47,7 +47,9 @@ describe('three servers with an address', () => {
 
   scenario('the loss of quorum, and then of the last agent (kube-vip 475)', async (lab) => {
     const holder = await holderOf(lab)
-    const last = all.find((host) => host !== holder)!
+    const entry = realK3s === undefined ? 'web' : 'traefik'
+    const pods = await on(lab, holder, `kubectl get pods -A -o wide | grep ' ${entry}-.*Running'`)
+    const last = all.find((host) => host !== holder && pods.includes(` ${host} `))!
     const others = all.filter((host) => host !== last)
     await cut(others)
     // Longer than every lease.

@@ -173,6 +173,12 @@ if (isExhaustive)
     expect(await muster('volume list')).toMatch(/image-test.*rows/)
   })
 
+it('has the libraries of all its programs', async () => {
+  const listed = await owner.on('h1', 'ldd $(find /usr/bin /usr/sbin -type f) 2>/dev/null || true')
+  expect(listed).toContain('/usr/sbin/keepalived:')
+  expect(listed.match(/\S+ => not found/g)).toBeNull()
+})
+
 it('sees no socket of this computer, and leaves the real site folder as it was', async () => {
   expect(await owner.on('laptop', 'stat --format=%d /run')).not.toBe(String(statSync('/run').dev))
   const after = await owner.run('cd shop; find . -type f -exec sha256sum {} +')

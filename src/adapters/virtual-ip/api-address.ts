@@ -37,7 +37,7 @@ export function createApiAddress(components: ApiAddressComponents, init: Keepali
       const isReady = await components.isApiReady()
       if (isReady) readyAt = askedAt
       await keepalived.leaseUntil(readyAt + (isReady ? silenceSecondsMax : failureSecondsMax))
-      return keepalived.otherGroup
+      return keepalived.trouble
     },
     giveAway: () => keepalived.stop(),
     find: async () => {

@@ -58,6 +58,7 @@ export class Keepalived {
     | undefined
   /** Senders of another VRRP group with the same id. */
   #otherGroup: readonly string[] = []
+  #isCrashing = false
 
   constructor(components: KeepalivedComponents, init: KeepalivedInit, purpose: Purpose) {
     this.#components = components
@@ -75,10 +76,12 @@ export class Keepalived {
 
   /** Undefined unless keepalived runs. */
   get device(): string | undefined {
-    return typeof this.#started === 'object' ? this.#started.device : undefined
+    return typeof this.#started === 'object' && !this.#isCrashing ? this.#started.device : undefined
   }
 
-  get otherGroup(): ApiAddressBlocker | undefined {
+  /** What is wrong although it has been started. */
+  get trouble(): ApiAddressBlocker | undefined {
+    if (this.#isCrashing) return notStarted(this.#purpose, 'it keeps exiting.')
     if (this.#otherGroup.length === 0) return undefined
     return vrrpIdInUse(this.#purpose, this.address, vrrpIdOf(this.#init), this.#otherGroup)
   }
@@ -157,7 +160,8 @@ export class Keepalived {
     const program = findProgram('keepalived')
     if (program === undefined) return notInstalled(this.#purpose)
     if (await isOrdinaryUser()) return notRoot(this.#purpose)
-    const { state } = await services.state(unit)
+    const { state, restarts } = await services.state(unit)
+    this.#isCrashing = state === 'failed' || (state === 'starting' && restarts > 0)
     if (this.isHere && (state === 'absent' || !(await this.#wasConfigured())))
       return taken(this.#purpose, this.address)
     await mkdir(this.#init.directory, { recursive: true, mode: 0o755 })

@@ -44,7 +44,7 @@ export function createSiteAddress(
       return {
         device: written === ineligible ? undefined : keepalived.device,
         isHere: keepalived.isHere,
-        blocker: blocker ?? keepalived.otherGroup,
+        blocker: blocker ?? keepalived.trouble,
       }
     },
     giveAway: async () => {

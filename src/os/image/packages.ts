@@ -271,8 +271,8 @@ const unusedPaths: readonly RegExp[] = [
   /^usr\/share\/(man|info|locale|lintian|i18n|perl|perl5|debconf|mime|zoneinfo\/right|polkit-1|applications|pixmaps)\/./,
   // Only `lspci` and clients of SNMP would read these.
   /^usr\/share\/(misc\/pci\.ids|snmp\/.)/,
-  // The essential package `perl-base` has its own copy.
-  /^usr\/lib\/\w+-linux-gnu\/(perl\/|libperl\.so)./,
+  // The essential package `perl-base` has its own copy. libperl stays, because keepalived links it through SNMP.
+  /^usr\/lib\/\w+-linux-gnu\/perl\/./,
   // These are compiled into hwdb.bin.
   /^usr\/lib\/udev\/hwdb\.d\/./,
   // All but what mtools needs to convert names between UTF-8 and the code page of FAT.

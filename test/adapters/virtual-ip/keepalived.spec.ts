@@ -22,7 +22,7 @@ let directory = ''
 let links: Record<string, NetworkInterfaceInfo[]> = {}
 let started: ServiceUnit[] = []
 let stopped = 0
-let serviceState: 'absent' | 'running' = 'absent'
+let serviceState: 'absent' | 'running' | 'failed' = 'absent'
 let isApiReady = true
 let isOurApi = true
 let vrrpSenders = ''
@@ -159,6 +159,11 @@ describe('a server', () => {
       reason: 'AddressTaken',
     })
     expect(started).toHaveLength(1)
+  })
+
+  it('reports a keepalived that exits', async () => {
+    serviceState = 'failed'
+    expect(await create().takePart()).toMatchObject({ reason: 'KeepalivedFailed' })
   })
 
   it('says why it cannot hold the address', async () => {

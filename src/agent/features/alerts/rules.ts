@@ -67,7 +67,7 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   NamesPublished: { ...warning('NameNotPublished', 'site'), local: ['MdnsFailed'] },
   AddressFree: warning('AddressConflict', 'node'),
   PodNetworkFree: warning('PodNetworkFull', 'site'),
-  UpstreamDnsUsable: warning('UpstreamDnsFailed', 'node'),
+  UpstreamDnsUsable: warning('UpstreamDnsFailed', 'site'),
   IdentityTrusted: critical('NodeQuarantined', 'node'),
   PlanTrusted: critical('PlanRefused', 'node'),
   Admission: warning('MachineAwaitsAdmission', 'site'),
