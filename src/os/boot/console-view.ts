@@ -71,7 +71,7 @@ export function consoleScreen(view: ConsoleView, typed = ''): readonly string[] 
     rule,
     ...field('system', systemLine(view)),
     ...field('addresses', view.addresses.length === 0 ? 'none yet' : view.addresses.join(', ')),
-    ...(agent?.applications?.urls.length ? field('apps', applicationsText(agent.applications, 2)) : []),
+    ...(agent?.applications?.urls.length ? field('serves', applicationsText(agent.applications, 2)) : []),
     ...(view.wifi ? field('wi-fi', view.wifi) : []),
     ...(view.site ? [] : field('machine', machineLine(view))),
     ...view.missing.flatMap((sentence) => field('disk', sentence)),
