@@ -47,8 +47,7 @@ describe('three servers with an address', () => {
 
   scenario('the loss of quorum, and then of the last agent (kube-vip 475)', async (lab) => {
     const holder = await holderOf(lab)
-    const entry = realK3s === undefined ? 'web' : 'traefik'
-    const pods = await on(lab, holder, `kubectl get pods -A -o wide | grep ' ${entry}-.*Running'`)
+    const pods = await entriesOf(lab)
     const last = all.find((host) => host !== holder && pods.includes(` ${host} `))!
     const others = all.filter((host) => host !== last)
     await cut(others)
@@ -144,6 +143,8 @@ describe('a server and a worker without an address', () => {
     const [worker] = hostsOf(said, 'worker')
     await cut([worker!])
     await restart(lab, [worker!])
+    await expect.poll(() => entriesOf(lab), patience).toContain(` ${worker} `)
+    await sleep(15_000)
     await cut(hostsOf(said, 'control-plane'))
     await expect
       .poll(() => avahi.resolve('orders.local'), patience)
@@ -179,6 +180,15 @@ async function restart(lab: Lab, hosts: readonly string[]): Promise<void> {
     300,
   )
   await sleep(15_000)
+}
+
+/** The pods at which the till's requests arrive first. Without quorum, none can start on a survivor. */
+function entriesOf(lab: Lab): Promise<string> {
+  return on(
+    lab,
+    'h1',
+    `kubectl get pods -A -o wide | grep ' ${realK3s === undefined ? 'web' : 'traefik'}-.* 1/1 .*Running'`,
+  )
 }
 
 async function holderOf(lab: Lab): Promise<string> {
