@@ -48,7 +48,9 @@ function urlAt(
 ): URL | undefined {
   const text = block[key]?.replaceAll(/\p{Cf}/gu, '').trim()
   if (text === undefined) return undefined
-  const url = /^https?:\/\/[^\s#]+$/i.test(text) ? URL.parse(text) : null
+  // `me:12/34@host` would be port 12 of the host `me`.
+  const isAmbiguous = /^https?:\/\/[^./:@]+:\d*[/?][^=]*@/i.test(text)
+  const url = /^https?:\/\/[^\s#]+$/i.test(text) && !isAmbiguous ? URL.parse(text) : null
   if (url !== null && orElse(() => decodeURIComponent(`${url.username}:${url.password}`), '')) return url
   statements.error(
     `muster.alerts.${key}`,

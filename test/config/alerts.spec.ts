@@ -26,6 +26,7 @@ it.each(['', '/', '/api/v1/alerts'])("finds Alertmanager's API from the path '%s
 
 it.each([
   'webhook_url: ntfy.sh/s3cret',
+  'webhook_url: https://me:12/s3cret@example.com/',
   'webhook_url: https://me:100%@example.com/s3cret',
   'webhook_url: https://me:12#s3cret@example.com/',
   'webhook_url: https://ntfy.sh?auth=s3cret',

@@ -8,8 +8,9 @@ import { fleetAccessOf } from './access.ts'
 export async function promoteRelease(invocation: Invocation): Promise<void> {
   const { words, flags, terminal } = invocation
   const [from = '', to = ''] = words
-  const time = flags.text('healthy-for')
-  if (time === undefined) throw usage('a promotion needs a time, such as --healthy-for 24h')
+  const time = flags.text('healthy-for') ?? ''
+  // A bare 24 would be seconds.
+  if (!/[a-z]$/.test(time)) throw usage('a promotion needs a time with a unit, such as --healthy-for 24h')
   const options = { from, to, healthyMs: durationMs('healthy-for', time), isDryRun: flags.isSet('dry-run') }
   const result = await promote(fleetAccessOf(invocation), options)
   const { release, sites, outcome, reference } = result

@@ -27,6 +27,8 @@ export interface FleetSite {
   /** One of the two. A directory is on this computer, and may be relative to the fleet file. */
   readonly s3?: Pick<S3Target, 'endpoint' | 'region' | 'bucket' | 'prefix' | 'hasBucketInHost'>
   readonly directory?: string
+  /** The site's own path of that directory, if it is mounted elsewhere here. */
+  readonly mountOf?: string
 }
 
 export const siteNamePattern: RegExp = /^[\p{L}\p{N}][\p{L}\p{N} ._-]{0,62}$/u
@@ -52,6 +54,7 @@ const siteCodec: Codec<FleetSite> = structWith(
       { hasBucketInHost: boolean },
     ),
     directory: text(4_096),
+    mountOf: text(4_096),
   },
 )
 

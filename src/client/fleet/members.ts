@@ -67,15 +67,13 @@ async function siteFrom(
   const name = options.name ?? folder?.settings().name ?? known?.name ?? token.name
   if (!siteNamePattern.test(name))
     throw usage(`${source} needs a --name of up to 63 letters, digits, blanks and . _ -`)
+  const mounted = known?.mountOf === (config.backup.directory ?? '') ? known.directory : undefined
   return {
     name,
     network,
     key: statusKeyOf(token.secret),
     channels: options.channels.length > 0 ? options.channels.map(checkedChannel) : (known?.channels ?? []),
-    ...targetOf(
-      config.backup,
-      options.directory === undefined ? known?.directory : resolve(options.directory),
-    ),
+    ...targetOf(config.backup, options.directory === undefined ? mounted : resolve(options.directory)),
   }
 }
 
@@ -87,8 +85,9 @@ function checkedChannel(channel: string): string {
 function targetOf(
   { s3, directory }: NonNullable<AgentConfig['backup']>,
   mounted: string | undefined,
-): Pick<FleetSite, 's3' | 'directory'> {
-  if (s3 === undefined || mounted !== undefined) return { directory: mounted ?? directory! }
+): Pick<FleetSite, 's3' | 'directory' | 'mountOf'> {
+  if (mounted !== undefined) return { directory: mounted, mountOf: directory ?? '' }
+  if (s3 === undefined) return { directory: directory! }
   const { endpoint, region, bucket, prefix, hasBucketInHost } = s3
   return { s3: { endpoint, region, bucket, prefix, ...(hasBucketInHost && { hasBucketInHost }) } }
 }

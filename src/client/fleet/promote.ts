@@ -1,5 +1,6 @@
 import type { FleetPromotion } from '../../api/fleet-resources.ts'
 import { apiVersion } from '../../api/resources.ts'
+import { compareAppVersions } from '../../apps/admit.ts'
 import { compareVersions } from '../../core/model/version.ts'
 import { MusterError, usage } from '../../errors/index.ts'
 import { dockerAccess } from '../../os/registry/docker-access.ts'
@@ -57,10 +58,8 @@ export async function promote(
 
 /** A tag that moves back would stop the rollouts of the sites that follow it. */
 function requireSuccessor(candidate: Candidate, present: Candidate, to: string): void {
-  if (
-    candidate.application !== present.application ||
-    compareVersions(candidate.version, present.version) < 0
-  )
+  const compare = candidate.application === '' ? compareVersions : compareAppVersions
+  if (candidate.application !== present.application || compare(candidate.version, present.version) < 0)
     throw new MusterError('ERR_FLEET_DOWNGRADE', {
       release: titleOf(candidate),
       to,

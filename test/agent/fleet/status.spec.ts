@@ -159,6 +159,17 @@ it('counts again after a pod has crashed between two looks', async () => {
   expect(site.latest.setback).toBe('Pod web of shop restarted.')
 })
 
+it('notices the crash of a new pod while the agents restart, and only once', async () => {
+  const restartAgents = (): Promise<number> => {
+    for (const { name } of planned) site.stop(name)
+    for (const { name } of planned) site.start(name)
+    return site.minutes(20)
+  }
+  site.pods = async () => ({ unready: [], restarts: { replacement: 1 } })
+  expect(await restartAgents()).toBeLessThan(20)
+  expect(await restartAgents()).toBeGreaterThan(30)
+})
+
 it('counts again after a node has rebooted between two looks', async () => {
   Object.assign(site.report, { usage: { uptimeSeconds: 7_200 } })
   expect(await site.minutes(1)).toBeGreaterThan(55)

@@ -1,4 +1,4 @@
-import { lineCodec, sentenceLengthMax, timeCodec } from '../../../api/report-limits.ts'
+import { clipped, lineCodec, sentenceLengthMax, timeCodec } from '../../../api/report-limits.ts'
 import { statusLimits } from '../../../api/signed-status.ts'
 import { type Codec, decodeTree, integer, list, ownState, text } from '../../../core/model/codec.ts'
 import { orElse } from '../../../core/model/or-else.ts'
@@ -20,6 +20,8 @@ interface Tally {
   readonly badMs: number
   readonly setback: string
   readonly releases: readonly { readonly key: string; readonly healthyMs: number }[]
+  /** The pods that have restarted, the ones that were seen last at the end. */
+  readonly restarts: readonly { readonly pod: string; readonly count: number }[]
 }
 
 const tallyCodec: Codec<Tally> = ownState({
@@ -27,10 +29,14 @@ const tallyCodec: Codec<Tally> = ownState({
   badMs: integer(),
   setback: lineCodec(sentenceLengthMax),
   releases: list(ownState({ key: text(1_000), healthyMs: integer() }), statusLimits.releases),
+  restarts: list(ownState({ pod: text(1_000), count: integer() }), 100_000),
 })
 
 /** A process that was stalled for longer has not watched the site. */
 const stepMsMax = 120_000
+
+/** A pod that one look misses may be back at the next. */
+const unseenPodsMax = 256
 
 /**
  * Counts how long the site has been healthy with each release. Only time between two healthy looks counts, on the monotonic
@@ -51,6 +57,7 @@ export class HealthyTime {
       badMs: 0,
       setback: '',
       releases: [],
+      restarts: [],
     })
   }
 
@@ -72,6 +79,16 @@ export class HealthyTime {
     if (isHealthy) this.#addGoodTime(!wasAway && last.isHealthy ? stepMs : 0, releases)
     this.#tally = { ...this.#tally, wallMs }
     this.#last = { at, isHealthy }
+  }
+
+  noteRestarts(counts: ReadonlyMap<string, number>): void {
+    const { restarts } = this.#tally
+    const before = new Map(restarts.map(({ pod, count }) => [pod, count]))
+    const seen = [...counts].flatMap(([pod, count]) => (count > 0 ? { pod, count } : []))
+    const crashed = seen.find(({ pod, count }) => count > (before.get(pod) ?? 0))
+    if (crashed !== undefined) this.reset(clipped(`Pod ${crashed.pod} restarted.`))
+    const unseen = restarts.filter(({ pod }) => !counts.has(pod)).slice(-unseenPodsMax)
+    this.#tally = { ...this.#tally, restarts: [...unseen, ...seen] }
   }
 
   reset(setback: string): void {

@@ -36,7 +36,6 @@ export class Watcher implements Controller {
   /** A node that has just started has yet to meet the others. */
   readonly pausesFirst = true
   readonly #init: WatcherInit
-  #restarts = new Map<string, number>()
   #saving: Promise<void> | undefined
 
   constructor(init: WatcherInit) {
@@ -96,9 +95,7 @@ export class Watcher implements Controller {
     const counts = apps.flatMap(({ name, restarts }) =>
       Object.entries(restarts).map(([pod, count]) => [`${pod} of ${name}`, count] as const),
     )
-    const [crashed] = counts.find(([pod, count]) => count > (this.#restarts.get(pod) ?? count)) ?? []
-    if (crashed !== undefined) this.#init.healthyTime.reset(clipped(`Pod ${crashed} restarted.`))
-    this.#restarts = new Map(counts)
+    this.#init.healthyTime.noteRestarts(new Map(counts))
   }
 }
 
