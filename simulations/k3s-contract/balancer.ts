@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
-import { log, loopback, read, scaled, write } from './process.ts'
+import { log, loopback, read, scaled, writeJson } from './process.ts'
 
 /** The port of the agent's load balancer. */
 export const balancerPort = 6_444
@@ -35,7 +35,7 @@ export class Balancer {
     const next = [...new Set([...known, ...addresses])]
     if (addresses.length === 0 || next.join() === this.#addresses.join()) return
     this.#addresses = next
-    write(this.#path, JSON.stringify({ ServerURL: this.#default, ServerAddresses: next }))
+    writeJson(this.#path, { ServerURL: this.#default, ServerAddresses: next })
   }
 
   listen(): Server {

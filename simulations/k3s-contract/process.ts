@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -110,6 +110,12 @@ export function read(path: string): string | undefined {
 export function write(path: string, content: string, mode = 0o600): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
   writeFileSync(path, content, { mode })
+}
+
+/** A power cut must not leave an empty file, which the next start could not parse. */
+export function writeJson(path: string, value: object): void {
+  write(`${path}.part`, JSON.stringify(value))
+  renameSync(`${path}.part`, path)
 }
 
 /** Runs openssl. Throws what it printed if it fails. */

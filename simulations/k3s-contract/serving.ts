@@ -4,7 +4,7 @@ import type { Server } from 'node:tls'
 import type { Leaf } from './certificates.ts'
 import { sign } from './certificates.ts'
 import type { KubeObject, Objects, Place } from './objects.ts'
-import { log, pollInterval, read, sleep, write } from './process.ts'
+import { log, pollInterval, read, sleep, writeJson } from './process.ts'
 import { isKept, namesOf } from './validity.ts'
 
 // The certificate of port 6443. All servers share it through a Secret, and each keeps a copy for its next start (k3s
@@ -66,7 +66,7 @@ function caOf(tls: string): string {
 }
 
 function writeCopy(tls: string, leaf: Leaf): void {
-  write(join(tls, 'dynamic-cert.json'), JSON.stringify({ data: dataOf(leaf) }))
+  writeJson(join(tls, 'dynamic-cert.json'), { data: dataOf(leaf) })
 }
 
 function dataOf({ certificate, key }: Leaf): Record<string, string> {
