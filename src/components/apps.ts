@@ -1,6 +1,7 @@
 import { mkdtemp, rm, rmdir, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { onShare } from '../adapters/backups/share.ts'
 import { runProgram } from '../adapters/exec.ts'
 import { AdminApi, writeMs } from '../adapters/k3s/apps/admin-api.ts'
 import { Containerd } from '../adapters/k3s/apps/containerd.ts'
@@ -102,26 +103,44 @@ function offsiteOf(
 ): AppPorts['offsite'] {
   const directory = backup.directory === undefined ? undefined : join(root, backup.directory)
   const own = join(root, appPaths.directory)
+  const { s3 } = backup
+  /** Releases that only the directory still lacks. A retry must not upload them again. */
+  const inBucket = new Set<string>()
   return {
     async save(name, pack, bytes, signal) {
       const { requireRoom } = await import('../adapters/backups/offsite.ts')
       const { putObject } = await import('../adapters/backups/s3.ts')
-      const path = directory === undefined ? join(own, 'offsite.app') : join(directory, name)
-      try {
-        if (directory === undefined || !(await exists(path))) {
-          await requireRoom(directory ?? own, own, bytes)
-          await writeStream(path, pack(), 0o600)
-        }
-        if (backup.s3 !== undefined)
-          await putObject(backup.s3, { path, bytes: (await stat(path)).size, name, signal, environment })
-      } finally {
-        if (directory === undefined) await rm(path, { force: true })
+      const write = async (path: string): Promise<void> => {
+        await requireRoom(dirname(path), own, bytes)
+        await writeStream(path, pack(), 0o600)
       }
+      const upload = async (path: string): Promise<void> =>
+        s3 && putObject(s3, { path, bytes: (await stat(path)).size, name, signal, environment })
+      const uploadFromHere = async (): Promise<void> => {
+        const path = join(own, 'offsite.app')
+        if (s3 !== undefined)
+          await write(path)
+            .then(() => upload(path))
+            .finally(() => rm(path, { force: true }))
+      }
+      if (directory === undefined) return uploadFromHere()
+      const path = join(directory, name)
+      try {
+        await onShare(directory, async () => (await exists(path)) || write(path))
+      } catch (error) {
+        if (!inBucket.has(name)) await uploadFromHere()
+        inBucket.add(name)
+        throw error
+      }
+      if (!inBucket.delete(name)) await onShare(directory, () => upload(path))
     },
     async find(ending, whole, signal) {
-      const name = directory && (await namesIn(directory)).find((each) => each.endsWith(ending))
-      if (name) return openPackFiles(name, [join(directory, name)])
-      const { s3 } = backup
+      if (directory !== undefined) {
+        const listing = onShare(directory, () => namesIn(directory))
+        const names = await (s3 === undefined ? listing : listing.catch(() => []))
+        const name = names.find((each) => each.endsWith(ending))
+        if (name !== undefined) return openPackFiles(name, [join(directory, name)])
+      }
       if (s3 === undefined || whole === undefined) return undefined
       const { getRange, sizeOf } = await import('../adapters/backups/s3.ts')
       const object = { name: whole, signal, environment }

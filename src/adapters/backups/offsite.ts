@@ -12,6 +12,7 @@ import type { Environment } from '../../system/proxy.ts'
 import { borrowedParts, FileCheck } from './file-check.ts'
 import { headerBytesMax, readHeader } from './header.ts'
 import { putObject } from './s3.ts'
+import { onShare } from './share.ts'
 import type { StoredBackup } from './store.ts'
 import { writeAtomically } from './write-file.ts'
 
@@ -37,7 +38,9 @@ export async function copyOffsite(
 ): Promise<void> {
   const upload = { path: backup.path, bytes: backup.manifest.bytes, name: offsiteName(backup), signal }
   const results = await Promise.allSettled([
-    directory === undefined ? undefined : copyToDirectory(backup, directory, crypto, context),
+    directory === undefined
+      ? undefined
+      : onShare(directory, () => copyToDirectory(backup, directory, crypto, context)),
     s3 === undefined ? undefined : putObject(s3, { ...upload, environment }),
   ])
   for (const result of results) if (result.status === 'rejected') throw result.reason

@@ -7,6 +7,7 @@ import type { Environment } from '../../system/proxy.ts'
 import { Refusal } from '../../system/refusal.ts'
 import { type OffsiteInit, requireRoom } from './offsite.ts'
 import { getObject, putObject, S3Pool } from './s3.ts'
+import { onShare } from './share.ts'
 import { writeAtomically } from './write-file.ts'
 
 // The status of a site at its off-site target. It never passes through the node's own disk, which may be the problem.
@@ -34,7 +35,7 @@ export async function writeStatus(
     await writeAtomically(join(place, name), (append) => append(content).then(share), temporary)
   }
   const results = await Promise.allSettled([
-    directory === undefined ? undefined : writeTo(directory),
+    directory === undefined ? undefined : onShare(directory, () => writeTo(directory)),
     s3 === undefined ? undefined : putObject(s3, { name, content, bytes, signal, environment }),
   ])
   for (const result of results) if (result.status === 'rejected') throw result.reason

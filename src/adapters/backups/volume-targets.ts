@@ -7,22 +7,28 @@ import { exists, namesIn, replaceFile, syncPath } from '../../system/files.ts'
 import type { Environment } from '../../system/proxy.ts'
 import { requireRoom } from './offsite.ts'
 import { getObject, listFolders, putObject } from './s3.ts'
+import { onShare } from './share.ts'
 
 export function directoryTarget(directory: string): OffsiteTarget {
+  const at = <T>(name: string, work: (path: string) => Promise<T>): Promise<T> =>
+    onShare(directory, () => work(join(directory, name)))
   return {
     kind: 'directory',
     address: directory,
-    async put(name, source) {
-      const path = join(directory, name)
-      await requireRoom(directory, dirname(source), (await stat(source)).size)
-      await mkdir(dirname(path), { recursive: true, mode: 0o700 })
-      await replaceFile(path, (temporary) => copyFile(source, temporary).then(() => syncPath(temporary)))
-      await syncPath(dirname(path))
+    put: (name, source) =>
+      at(name, async (path) => {
+        await requireRoom(directory, dirname(source), (await stat(source)).size)
+        await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+        await replaceFile(path, (temporary) => copyFile(source, temporary).then(() => syncPath(temporary)))
+        await syncPath(dirname(path))
+      }),
+    async *get(name, signal) {
+      await at(name, stat)
+      yield* createReadStream(join(directory, name), { signal })
     },
-    get: (name, signal) => createReadStream(join(directory, name), { signal }),
-    folders: (name) => namesIn(join(directory, name)),
-    has: (name) => exists(join(directory, name)),
-    remove: (name) => rm(join(directory, name), { force: true }),
+    folders: (name) => at(name, namesIn),
+    has: (name) => at(name, exists),
+    remove: (name) => at(name, (path) => rm(path, { force: true })),
   }
 }
 

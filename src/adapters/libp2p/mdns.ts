@@ -1,9 +1,12 @@
+import type { Socket } from 'node:dgram'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { mdns as libp2pMdns } from '@libp2p/mdns'
 import type { PeerDiscovery, PeerInfo, Startable } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../core/model/ids.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import { TokenBucket } from '../../core/model/token-bucket.ts'
+import { limitMdns } from '../../system/mdns-limits.ts'
 import { libp2pLogger } from './settings.ts'
 import type { NetworkLogger } from './settings.ts'
 
@@ -68,7 +71,7 @@ export class Mdns {
     })({ logger: libp2pLogger(logger), addressManager })
     discovery.addEventListener('peer', (event) => this.#found(event.detail))
     this.#running = discovery
-    await discovery.start?.()
+    await startLimited(discovery)
   }
 
   #found(peer: PeerInfo): void {
@@ -76,6 +79,19 @@ export class Mdns {
       peer.id.toString(),
       peer.multiaddrs.map((address) => address.toString()),
     )
+  }
+}
+
+/** The library neither takes a socket nor shows its own, but Node reports each that is created. */
+function startLimited(discovery: Partial<Startable>): void | Promise<void> {
+  const sockets: Socket[] = []
+  const onSocket = (message: unknown): void => void sockets.push((message as { socket: Socket }).socket)
+  subscribe('udp.socket', onSocket)
+  try {
+    return discovery.start?.()
+  } finally {
+    unsubscribe('udp.socket', onSocket)
+    for (const socket of sockets) limitMdns(socket)
   }
 }
 

@@ -4,6 +4,7 @@ import dns, { type Packet, type RecordType } from 'dns-packet'
 import { orElse } from '../../core/model/or-else.ts'
 import type { NameOffer, NameState } from '../../core/model/service-ports.ts'
 import { TokenBucket } from '../../core/model/token-bucket.ts'
+import { limitMdns } from '../../system/mdns-limits.ts'
 import { Claim, type Claimant, type Message, tickMs } from './claim.ts'
 import { isOn, type Lan } from './lans.ts'
 import { claimantIn, recordsOf } from './records.ts'
@@ -13,9 +14,6 @@ const group = { address: '224.0.0.251', port: 5_353 }
 /** A client that misses an announcement keeps the address of a dead node for this many seconds. */
 const shortTtl = 10
 const sharedTtl = 120
-
-/** RFC 6762, section 17. Decoding can take the square of a packet's size. */
-const packetBytesMax = 9_000
 
 /** Answers for the site's names on one network. */
 export class Responder {
@@ -51,7 +49,7 @@ export class Responder {
       this.close()
       throw error
     }
-    socket.on('message', (bytes, from) => this.#receive(bytes, from))
+    limitMdns(socket.on('message', (bytes, from) => this.#receive(bytes, from)))
     this.#timer = setInterval(() => this.#tick(), tickMs).unref()
   }
 
@@ -93,10 +91,7 @@ export class Responder {
   /** The socket also gets the packets of this machine's other networks. */
   #receive(bytes: Buffer, from: RemoteInfo): void {
     const packet =
-      bytes.length <= packetBytesMax &&
-      from.port > 0 &&
-      isOn(this.#lan, from.address) &&
-      orElse(() => dns.decode(bytes), undefined)
+      from.port > 0 && isOn(this.#lan, from.address) && orElse(() => dns.decode(bytes), undefined)
     if (!packet) return
     const now = performance.now()
     const { questions = [], answers = [], authorities = [], additionals = [] } = packet
