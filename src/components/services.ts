@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { KubeApi } from '../adapters/k3s/kube-api.ts'
+import { kubeletAnswers } from '../adapters/k3s/kubelet-probe.ts'
 import { layoutUnder } from '../adapters/k3s/layout.ts'
 import { reroute } from '../adapters/k3s/reroute.ts'
 import { listIngressHosts, listServices } from '../adapters/k3s/services.ts'
@@ -37,6 +38,7 @@ export async function createServicePorts(
   return {
     listServices: (node) => listServices(api, node),
     listIngressHosts: () => listIngressHosts(api),
+    kubeletAnswers,
     reroute: (ports) => reroute(components.exec, ports),
     address:
       siteAddress &&

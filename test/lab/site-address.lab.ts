@@ -45,6 +45,15 @@ describe('three servers with an address', () => {
       },
     )
 
+  scenario('a node whose agent has stopped goes on getting its share', async (lab) => {
+    const holder = await holderOf(lab)
+    const other = all.find((host) => host !== holder)!
+    await lab.kill(other)
+    await sleep(20_000)
+    await till.servedBy(all, 20)
+    await restart(lab, [other])
+  })
+
   scenario('the loss of quorum, and then of the last agent (kube-vip 475)', async (lab) => {
     const holder = await holderOf(lab)
     const pods = await entriesOf(lab)

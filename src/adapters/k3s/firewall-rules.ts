@@ -13,7 +13,7 @@ import { flannelDevices, podBridgeName } from './pod-network.ts'
 
 /** etcd's client and peer ports. */
 const etcdPorts: readonly number[] = [2379, 2380]
-const kubeletPort = 10_250
+export const kubeletPort = 10_250
 /** Port of flannel's VXLAN. It listens on every device, and its frames are neither encrypted nor signed. */
 const vxlanPort = 8472
 /** Ports of flannel's WireGuard, which accepts a banned node's key from any address until its Node is deleted. */

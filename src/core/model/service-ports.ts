@@ -88,6 +88,7 @@ export interface ServicePorts {
   listServices(node: string): Promise<ServiceListing | undefined>
   /** Only a server may read these. */
   listIngressHosts(): Promise<readonly IngressHost[] | undefined>
+  kubeletAnswers(address: string): Promise<boolean>
   /** For a minute, sends new connections to these Services only to the given endpoints. It replaces the previous list. */
   reroute(ports: readonly ServicePort[]): Promise<void>
   /** Undefined if none is configured. */

@@ -54,7 +54,12 @@ async function read(
   }
 }
 
-const down = (...names: string[]) => names.map((name) => ({ name, isDown: true }))
+const rerouted = ({ ports }: Known, down: readonly string[], kubelet = '') =>
+  withoutDeadPods(
+    ports,
+    down.map((name) => ({ name, overlayAddress: name, isDown: true })),
+    { kubeletAnswers: async (address) => address === kubelet },
+  )
 
 it('publishes the .local hosts that lead to the nodes, and shows every URL', async () => {
   const hosts = ['example.org', '', 'pay.local', '*.any.local'].map((host) => ingress(host))
@@ -94,10 +99,11 @@ it('prefers a node that is healthy, serves every port and is not cordoned, in th
 })
 
 it('reroutes a Service only while it has both dead and living pods', async () => {
-  const { ports } = await read()
-  expect(withoutDeadPods(ports, down('h2'))).toMatchObject([{ endpoints: [{ ip: '10.42.3.5', port: 5000 }] }])
-  expect(withoutDeadPods(ports, down('h1'))).toEqual([])
-  expect(withoutDeadPods(ports, down('h2', 'h3'))).toEqual([])
+  const known = await read()
+  expect(await rerouted(known, ['h2'])).toMatchObject([{ endpoints: [{ ip: '10.42.3.5', port: 5000 }] }])
+  expect(await rerouted(known, ['h1'])).toEqual([])
+  expect(await rerouted(known, ['h2', 'h3'])).toEqual([])
+  expect(await rerouted(known, ['h2'], 'h2'), 'only its agent has stopped').toEqual([])
 })
 
 it.each([
@@ -107,5 +113,5 @@ it.each([
   { externalTrafficPolicy: 'Local' },
   { loadBalancerSourceRanges: ['192.0.2.0/28'] },
 ])('leaves a Service with %o to kube-proxy', async (spec) => {
-  expect(withoutDeadPods((await read(spec)).ports, down('h2'))).toEqual([])
+  expect(await rerouted(await read(spec), ['h2'])).toEqual([])
 })

@@ -10,11 +10,18 @@ const renewMs = 20_000
 const startMs = 10_000
 
 /** The Services that have pods both on nodes that are down and on others, with only the latter. */
-export function withoutDeadPods(
+export async function withoutDeadPods(
   ports: readonly ServicePort[],
-  nodes: readonly Pick<PodNode, 'name' | 'isDown'>[],
-): readonly ServicePort[] {
-  const down = new Set(nodes.flatMap(({ name, isDown }) => (isDown ? name : [])))
+  nodes: readonly Pick<PodNode, 'name' | 'isDown' | 'overlayAddress'>[],
+  probe: Pick<ServicePorts, 'kubeletAnswers'>,
+): Promise<readonly ServicePort[]> {
+  const silent = nodes.filter(
+    ({ name, isDown }) =>
+      isDown && ports.some(({ endpoints }) => endpoints.some(({ node }) => node === name)),
+  )
+  // If only its agent has stopped, a node's pods still serve, and kube-proxy follows them more closely than we do.
+  const answers = await Promise.all(silent.map(({ overlayAddress }) => probe.kubeletAnswers(overlayAddress)))
+  const down = new Set(silent.flatMap(({ name }, at) => (answers[at] ? [] : name)))
   return ports.flatMap((port) => {
     const endpoints = port.endpoints.filter(({ node }) => !down.has(node))
     return port.isPlain && endpoints.length > 0 && endpoints.length < port.endpoints.length
@@ -26,7 +33,7 @@ export function withoutDeadPods(
 /** Keeps new connections from the pods of a dead node. Kubernetes needs half a minute for that, and quorum. */
 export function serviceFailover(
   { glance, now, logger }: Uses<'glance' | 'now' | 'logger'>,
-  ports: Pick<ServicePorts, 'reroute'>,
+  ports: Pick<ServicePorts, 'reroute' | 'kubeletAnswers'>,
   watch: Pick<ServiceWatch, 'known'>,
 ): Controller {
   const startedAt = now()
@@ -36,7 +43,7 @@ export function serviceFailover(
     const current = glance()
     if (now() - startedAt < startMs || current.chain.newest?.plan.body.spec.k3s.flannelBackend === 'none')
       return
-    const wanted = withoutDeadPods(watch.known?.ports ?? [], podNodesOf(current))
+    const wanted = await withoutDeadPods(watch.known?.ports ?? [], podNodesOf(current), ports)
     const text = JSON.stringify(wanted)
     if (text === applied.text && (wanted.length === 0 || now() - applied.at < renewMs)) return
     await ports.reroute(wanted)

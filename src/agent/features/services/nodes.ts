@@ -9,6 +9,7 @@ export interface PodNode {
   readonly isServer: boolean
   readonly isDown: boolean
   readonly version: string
+  readonly overlayAddress: string
   /** In the overlay and outside. */
   readonly addresses: readonly string[]
   readonly networks: readonly string[]
@@ -28,6 +29,7 @@ export function podNodesOf({ chain, membership }: NodeGlance): readonly PodNode[
       isServer: role === 'control-plane',
       isDown: liveness !== 'alive',
       version: record?.facts.version ?? '',
+      overlayAddress: address4,
       addresses: [
         address4,
         address6,
