@@ -1,3 +1,4 @@
+import { isWitness } from '../core/model/member.ts'
 import type { Backups, MachineSystem } from '../core/ports.ts'
 import type { Handlers } from './api/server.ts'
 import { alertsFeature } from './features/alerts/index.ts'
@@ -41,7 +42,8 @@ export interface Features {
  */
 export async function createFeatures(context: Context): Promise<Features> {
   const { config, root, apiAddress: port } = context
-  const isWitness = config.k3s.enabled && config.isWitness === true
+  // A full server stays one, although it is configured as a witness.
+  const hasNoApi = isWitness(context.view().own)
   const hasManifests = config.k3s.enabled && isMachine(root)
   // Those on which others depend.
   const clock = await clockFeature(context)
@@ -95,7 +97,9 @@ export async function createFeatures(context: Context): Promise<Features> {
     services,
     releases,
     apps,
-    isWitness && (await import('./features/witness/index.ts')).witnessFeature(context),
+    config.k3s.enabled &&
+      config.isWitness === true &&
+      (await import('./features/witness/index.ts')).witnessFeature(context),
     token,
     namesFeature(context),
     netbootFeature(context),
@@ -105,10 +109,10 @@ export async function createFeatures(context: Context): Promise<Features> {
     config.k3s.enabled &&
       rolloutObjectFeature(context, { watch: holds, events, isServing, system: releases.system }),
     site,
-    await alertsFeature(context, site.observer, isWitness ? async () => [] : apps.health),
+    await alertsFeature(context, site.observer, hasNoApi ? async () => [] : apps.health),
     // A witness has no Kubernetes API at which to check the applications.
     writeStatus &&
-      !isWitness &&
+      !hasNoApi &&
       (await (
         await import('./features/fleet/index.ts')
       ).fleetFeature(context, {

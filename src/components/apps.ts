@@ -139,7 +139,10 @@ function offsiteOf(
         const listing = onShare(directory, () => namesIn(directory))
         const names = await (s3 === undefined ? listing : listing.catch(() => []))
         const name = names.find((each) => each.endsWith(ending))
-        if (name !== undefined) return openPackFiles(name, [join(directory, name)])
+        if (name !== undefined) {
+          const { head, read } = await onShare(directory, () => openPackFiles(name, [join(directory, name)]))
+          return { head, read: (id) => onShare(directory, () => read(id)) }
+        }
       }
       if (s3 === undefined || whole === undefined) return undefined
       const { getRange, sizeOf } = await import('../adapters/backups/s3.ts')

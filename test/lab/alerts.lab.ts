@@ -1,18 +1,23 @@
 // Proves with real agents that a real Alertmanager and a real ntfy get one alert and one all-clear for each fault, and
 // nothing during a good rollout. Needs root.
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 import { gateway } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { scratchDirectory } from '../../src/system/disposable.ts'
 import { type AlertReceivers, startAlertReceivers } from '../support/alert-receivers.ts'
-import { statuses, withLab } from '../support/site.ts'
+import { statuses, until, withLab } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
+import { labConfig } from './support/config.ts'
+import { configure } from './support/gater.ts'
+import { isReady } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { atGateway } from './support/registry.ts'
+import { releasedProgram } from './support/release.ts'
 import { imageIn, rolloutUntil, upgraded } from './support/rollout.ts'
 
 const address = gateway.address4
@@ -84,6 +89,43 @@ it.skipIf(isSkipped).each(['ntfy', 'alertmanager'] as const)(
       )
       expect(shown).toMatch(/ERR_ALERTS_TEST[^]*QuorumLost +- +resolved[^]*webhookUrl/)
       expect(shown + lab.hosts.map(({ name }) => lab.log(name)).join('')).not.toMatch(/secret-(topic|beats)/)
+    })
+  },
+  600_000 * timeFactor,
+)
+
+it.skipIf(isSkipped)(
+  `a witness calls for help, also for a server of 0.4.0${skipNote}`,
+  async () => {
+    expect(releasedProgram('0.4.0'), 'this checkout lacks the history').toBeDefined()
+    const program = [process.execPath, fileURLToPath(new URL('fixtures/either-release.ts', import.meta.url))]
+    const config = labConfig('{expect: 3}', '  timers: {boot_grace: 5s, promote_after: 5s}\n')
+    const alerts = `  alerts: { format: ntfy, webhook_url: '${urls.ntfy}', after: ${20 * timeFactor}s }\n`
+    await withLab({ name: 'alerts-mixed', nodes: 3, program, config, startAgents: false }, async (lab) => {
+      using servers = await startAlertReceivers({ address, ports: [8_080, 9_093], enter: atGateway(lab) })
+      writeFileSync(join(lab.hosts[0]!.root, 'old-release'), '0.4.0')
+      configure(lab, 'h2', config + alerts)
+      configure(lab, 'h3', `${config}${alerts}  roles: [witness]\n`)
+      await Promise.all(lab.hosts.map(({ name }) => lab.start(name)))
+      await until(
+        lab,
+        'three ready servers',
+        240,
+        (said) =>
+          [...said.values()].filter((each) => isReady(each) && each.assignment?.role === 'control-plane')
+            .length === 3,
+      )
+      const expected: string[] = []
+      for (const [status, change] of [
+        ['firing', 'cutPower'],
+        ['resolved', 'start'],
+      ] as const) {
+        await Promise.all(['h1', 'h2'].map((host) => lab[change](host)))
+        expected.push(
+          ...['NodeUnreachable h1', 'NodeUnreachable h2', 'QuorumLost'].map((each) => `${status} ${each}`),
+        )
+        await expect.poll(async () => (await heardBy(servers, 'ntfy')).toSorted(), patience).toEqual(expected)
+      }
     })
   },
   600_000 * timeFactor,

@@ -1,17 +1,21 @@
-import { createReadStream } from 'node:fs'
 import { copyFile, mkdir, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { OffsiteTarget } from '../../core/model/volumes.ts'
 import type { S3Target } from '../../core/ports.ts'
-import { exists, namesIn, replaceFile, syncPath } from '../../system/files.ts'
+import { exists, namesIn, readPart, replaceFile, syncPath } from '../../system/files.ts'
 import type { Environment } from '../../system/proxy.ts'
 import { requireRoom } from './offsite.ts'
 import { getObject, listFolders, putObject } from './s3.ts'
 import { onShare } from './share.ts'
 
+/** Each costs several round trips to a share. */
+const partBytes = 2 ** 20
+
 export function directoryTarget(directory: string): OffsiteTarget {
   const at = <T>(name: string, work: (path: string) => Promise<T>): Promise<T> =>
     onShare(directory, () => work(join(directory, name)))
+  const read = (name: string, offset: number): Promise<Buffer> =>
+    at(name, (path) => readPart(path, offset, partBytes))
   return {
     kind: 'directory',
     address: directory,
@@ -23,8 +27,13 @@ export function directoryTarget(directory: string): OffsiteTarget {
         await syncPath(dirname(path))
       }),
     async *get(name, signal) {
-      await at(name, stat)
-      yield* createReadStream(join(directory, name), { signal })
+      for (let offset = 0; ;) {
+        signal.throwIfAborted()
+        const part = await read(name, offset)
+        if (part.length === 0) return
+        offset += part.length
+        yield part
+      }
     },
     folders: (name) => at(name, namesIn),
     has: (name) => at(name, exists),

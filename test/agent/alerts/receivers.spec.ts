@@ -63,6 +63,16 @@ it.each([
   ])
 })
 
+it('hides a secret that is in the host name', async () => {
+  const proxy = await serve(({ url }, response) => response.writeHead(404).end(`No workflow at ${url}`))
+  const proxyEnvironment = { HTTP_PROXY: `http://${proxy}` }
+  const said = await receiversAt('http://eo1s3cret.hooks.invalid', 'json', { proxyEnvironment })
+    .beat()
+    .catch(String)
+  expect(said).toContain('.hooks.invalid answered 404')
+  expect(said).not.toContain('s3cret')
+})
+
 it('gives up on a receiver that hangs', async () => {
   const time = new VirtualTime()
   const host = await serve(() => void time.pass(20_000))

@@ -41,7 +41,8 @@ async function newSite() {
       memory: await Memory.open(join(root, self), time),
       appStore: { share: async () => undefined },
       facts: { arch: 'x64' },
-      config: { k3s: { enabled: true } },
+      // The role does not apply to a node that already runs pods.
+      config: { k3s: { enabled: true }, isWitness: self === 'a' },
     }
     holders.set(self, new Holder(init as never))
     return init

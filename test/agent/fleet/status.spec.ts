@@ -81,9 +81,8 @@ class ReportingSite {
       self,
       time,
       intervalMs: 300_000,
-      connected: () => ['peer'],
       scrub: (text: string) => text.replace('hunter2', '(hidden)'),
-      view: () => ({ networkId: 'n', secrets: [secret.toString('hex')] }),
+      view: () => ({ networkId: 'n', refusals: [], secrets: [secret.toString('hex')] }),
       glance: () => ({
         chain: { newest: { plan: { body: { assignments: planned } } } },
         membership: { members: nodes() },
@@ -197,6 +196,8 @@ it('gains nothing from a jump of the clock, or while a rollout waits for a node'
   site.stop('h2')
   expect(await site.minutes(20)).toSatisfy((minutes: number) => minutes > 60 && minutes <= 66)
   expect(site.latest).toMatchObject({ isUpdating: true, problems: [] })
+  expect(await site.minutes(20), 'a paused rollout waits for ever').toBe(0)
+  expect(site.latest).toMatchObject({ isUpdating: false, problems: [{ name: 'NodeUnreachable' }] })
 })
 
 it('counts for each release separately', async () => {

@@ -15,7 +15,7 @@ import { Detector } from './detector.ts'
 import { testAlertName } from './formats.ts'
 import { isFiring, isUndelivered, isWithdrawn, itemOf, merged, withdrawn } from './log.ts'
 import { alertingNodes, Peers, reachesMajority, trustMs } from './peers.ts'
-import type { Receivers } from './receivers.ts'
+import { type Receivers, withoutSecretHost } from './receivers.ts'
 import { Sender } from './sender.ts'
 import { type Alert, alertsCodec, type AlertState } from './wire.ts'
 
@@ -144,7 +144,7 @@ export class Alerter implements Controller {
       .filter(([, url]) => url !== undefined)
       .map(async ([target, url, send]) => ({
         target,
-        host: new URL(url!).host,
+        host: withoutSecretHost(new URL(url!).host, new URL(url!)),
         fault: await send().then(() => '', messageOf),
       }))
     return { apiVersion, kind: 'AlertTest', node, format: config.format, items: await Promise.all(items) }

@@ -1,7 +1,8 @@
 import type { SiteResource } from '../../../api/site-resources.ts'
 import type { Time } from '../../../system/time.ts'
-import { type Findings, findingsIn, rebootingIn } from './findings.ts'
+import { type Findings, findingsIn } from './findings.ts'
 import { isFiring, isWithdrawn } from './log.ts'
+import { PlannedReboots } from './planned-reboots.ts'
 import type { Alert } from './wire.ts'
 
 /** Good time cancels bad time at this rate, so a node that keeps crashing is reported although no outage is long. */
@@ -9,9 +10,6 @@ export const forgiveness: number = 1 / 4
 
 /** An alert that returns within this time flaps. Each time, its end needs four times as long a calm. */
 const flapping = { withinMs: 86_400_000, factor: 4, timesMax: 4 }
-
-/** A reboot excuses nothing for longer: a paused rollout never gives up on its node. */
-const rebootMsMax = 1_800_000
 
 /** A process that was stalled has seen nothing meanwhile. */
 const stepMsMax = 30_000
@@ -21,8 +19,8 @@ export class Detector {
   readonly #afterMs: number
   readonly #time: Time
   readonly #badMs = new Map<string, number>()
+  readonly #reboots = new PlannedReboots()
   #calmMs = new Map<string, number>()
-  #rebootingSince = new Map<string, number>()
   #last: { readonly at: number; readonly findings?: Findings | undefined }
 
   constructor(afterMs: number, time: Time) {
@@ -33,7 +31,7 @@ export class Detector {
 
   /** Returns the alerts that change. @param site undefined while another node watches it */
   observe(alerts: readonly Alert[], site?: SiteResource, minority: Alert['minority'] = ''): readonly Alert[] {
-    const excused = this.#excused(site ? rebootingIn(site) : [])
+    const excused = this.#reboots.observe(site?.rollout ?? null, this.#time.now())
     const findings = site && findingsIn(site, excused)
     const stepMs = Math.min(stepMsMax, this.#time.now() - this.#last.at)
     this.#count(findings, stepMs)
@@ -44,12 +42,6 @@ export class Detector {
     this.#calmMs = new Map(calm.map(({ id }) => [id, (this.#calmMs.get(id) ?? -stepMs) + stepMs]))
     this.#last = { at: this.#time.now(), findings }
     return findings === undefined ? [] : [...this.#fired(alerts, findings, minority), ...this.#ended(calm)]
-  }
-
-  #excused(rebooting: readonly string[]): ReadonlySet<string> {
-    const now = this.#time.now()
-    this.#rebootingSince = new Map(rebooting.map((id) => [id, this.#rebootingSince.get(id) ?? now]))
-    return new Set(rebooting.filter((id) => now - this.#rebootingSince.get(id)! < rebootMsMax))
   }
 
   #count(findings: Findings | undefined, stepMs: number): void {

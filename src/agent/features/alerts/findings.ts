@@ -22,14 +22,6 @@ const symptoms: ReadonlySet<string> = new Set(
   Object.values(rules).flatMap((rule) => (rule?.isSymptom ? rule.name : [])),
 )
 
-/** The nodes that a rollout is rebooting, and still expects back. */
-export function rebootingIn({ rollout }: SiteResource): readonly string[] {
-  if (rollout === null || rollout.reason === 'NotBack') return []
-  return rollout.nodes.flatMap(({ nodeId, progress }) =>
-    progress === 'restarting' || progress === 'trial' ? nodeId : [],
-  )
-}
-
 /** Pure. */
 export function findingsIn(site: SiteResource, rebooting: ReadonlySet<string>): Findings {
   const { rollout, via } = site

@@ -27,7 +27,7 @@ export async function alertsFeature(
     config,
     observer,
     receivers: new Receivers(config, { ...context, site: clippedWord(context.token.name) || siteId, siteId }),
-    isLockedOut: () => isLockedOut(context),
+    isLockedOut: () => isLockedOut(context.view()),
     file: new JsonCache(join(context.root, stateDirectory, 'alerts.json')),
   })
   await alerter.load()

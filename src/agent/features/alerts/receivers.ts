@@ -66,10 +66,19 @@ export class Receivers {
         namingProxy(`${url.host} answered ${statusCode}${reason}`, url, environment),
         response,
       )
+    } catch (error) {
+      if (error instanceof Error) error.message = withoutSecretHost(error.message, url)
+      throw error
     } finally {
       agent.destroy()
     }
   }
+}
+
+/** If a URL has nothing else, its secret is the first label of its host name, as at Pipedream and AWS Lambda. */
+export function withoutSecretHost(text: string, { href, origin, hostname }: URL): string {
+  const [label] = /^[\w-]{8,}(?=\.)/.exec(hostname) ?? []
+  return label !== undefined && href === `${origin}/` ? text.replaceAll(label, '...') : text
 }
 
 /** An error page often repeats the request. */

@@ -93,8 +93,10 @@ export class Holder implements Controller {
   }
 
   get #takesPods(): boolean {
-    const { k3s, isWitness } = this.#init.config
-    return k3s.enabled && isWitness !== true
+    const { config, situation, self } = this.#init
+    if (config.isWitness !== true) return config.k3s.enabled
+    // A full server stays one, although it is configured as a witness.
+    return situation()?.nodes.some(({ id, runsPods }) => id === self && runsPods) === true
   }
 
   /** Returns whether nothing is left to do. A release that cannot be had does not hold up the others. */

@@ -24,6 +24,12 @@ export function offsiteCopies({
   memory,
   signal,
 }: OffsiteInit): Controller {
+  const copy = async (name: string, release: string): Promise<void> => {
+    const pack = await packOf(await library.get(release, blobsOf), appStore.read)
+    await offsite!.save(name, () => streamPack(pack, signal), bytesOf(pack.chunks), signal)
+    const others = memory.kept.copiedOffsite.filter((id) => memory.announcement.held.includes(id))
+    await memory.change({ copiedOffsite: [...others, release] })
+  }
   return {
     name: 'app-offsite',
     everyMs: 60_000,
@@ -32,18 +38,15 @@ export function offsiteCopies({
     failure: { reason: 'AppNotCopied', what: 'cannot copy a release off-site' },
     async reconcile() {
       if (offsite === undefined) return 'done'
+      const failures: unknown[] = []
       for (const { name, running } of coordinator.records) {
         if (running === null || memory.kept.copiedOffsite.includes(running.release)) continue
-        const pack = await packOf(await library.get(running.release, blobsOf), appStore.read)
-        await offsite.save(
-          offsiteName(name, running),
-          () => streamPack(pack, signal),
-          bytesOf(pack.chunks),
-          signal,
+        // While one target fails, the other must still get every application.
+        await copy(offsiteName(name, running), running.release).catch((error: unknown) =>
+          failures.push(error),
         )
-        const others = memory.kept.copiedOffsite.filter((id) => memory.announcement.held.includes(id))
-        await memory.change({ copiedOffsite: [...others, running.release] })
       }
+      if (failures.length > 0) throw failures[0]
       return undefined
     },
   }

@@ -5,7 +5,7 @@ import type { SiteNode, SiteResource } from '../../../api/site-resources.ts'
 import { membersById } from '../../../core/model/member.ts'
 import { rolloutOf, shownSystem } from '../../../core/model/rollout.ts'
 import type { NodeGlance } from '../../../core/node/node-view.ts'
-import { findingsIn, isTelling, rebootingIn } from '../alerts/findings.ts'
+import { findingsIn, isTelling } from '../alerts/findings.ts'
 import type { AppHealth } from '../apps/health.ts'
 
 // The parts of a status. Pure. They copy named fields only, because a status is not encrypted.
@@ -29,8 +29,11 @@ export function nodesIn(site: SiteResource): readonly FleetNode[] {
 }
 
 /** What would raise an alert, and failing applications. A node that cannot say that it is healthy is a problem too. */
-export function problemsIn(site: SiteResource, apps: readonly AppHealth[]): readonly FleetProblem[] {
-  const rebooting = new Set(rebootingIn(site))
+export function problemsIn(
+  site: SiteResource,
+  apps: readonly AppHealth[],
+  rebooting: ReadonlySet<string>,
+): readonly FleetProblem[] {
   const found = [...findingsIn(site, rebooting).problems.values()]
   const unready = membersOf(site).filter(
     (node) => !isTelling(node) && !found.some(({ nodeId }) => nodeId === node.nodeId),

@@ -6,8 +6,8 @@ import type { JsonCache } from '../../../system/json-cache.ts'
 import { within } from '../../../system/time.ts'
 import type { Controller } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
-import { rebootingIn } from '../alerts/findings.ts'
 import { liveNodes } from '../alerts/peers.ts'
+import { PlannedReboots } from '../alerts/planned-reboots.ts'
 import type { AppHealth } from '../apps/health.ts'
 import { isLockedOut } from '../site/locked-out.ts'
 import type { SiteObserver } from '../site/observer.ts'
@@ -18,7 +18,7 @@ const lookEveryMs = 30_000
 /** A hanging disk must not silence the site. */
 const saveMs = 1_000
 
-export interface WatcherInit extends Uses<'self' | 'glance' | 'time' | 'connected' | 'status'> {
+export interface WatcherInit extends Uses<'self' | 'glance' | 'time' | 'view'> {
   readonly intervalMs: number
   readonly observer: Pick<SiteObserver, 'refresh' | 'site'>
   readonly checkApps: () => Promise<readonly AppHealth[]>
@@ -36,6 +36,7 @@ export class Watcher implements Controller {
   /** A node that has just started has yet to meet the others. */
   readonly pausesFirst = true
   readonly #init: WatcherInit
+  readonly #reboots = new PlannedReboots()
   #saving: Promise<void> | undefined
 
   constructor(init: WatcherInit) {
@@ -44,8 +45,8 @@ export class Watcher implements Controller {
   }
 
   async reconcile(): Promise<void> {
-    const { self, glance, observer, checkApps, onStatus, healthyTime, file, time } = this.#init
-    if (!liveNodes(glance(), 'control-plane').includes(self) || isLockedOut(this.#init))
+    const { self, glance, view, observer, checkApps, onStatus, healthyTime, file, time } = this.#init
+    if (!liveNodes(glance(), 'control-plane').includes(self) || isLockedOut(view()))
       return onStatus(undefined)
     const [apps] = await Promise.all([checkApps(), observer.refresh('site')])
     onStatus(this.#observe(observer.site(), apps))
@@ -54,15 +55,15 @@ export class Watcher implements Controller {
   }
 
   #observe(site: SiteResource, apps: readonly AppHealth[]): SiteStatus {
-    const { glance, scrub, healthyTime, intervalMs } = this.#init
-    const problems = problemsIn(site, apps).map((problem) => ({
+    const { glance, scrub, healthyTime, intervalMs, time } = this.#init
+    const rebooting = this.#reboots.observe(site.rollout, time.now())
+    const problems = problemsIn(site, apps, rebooting).map((problem) => ({
       ...problem,
       message: clipped(scrub(problem.message)),
       hint: clipped(scrub(problem.hint)),
     }))
     const releases = releasesIn(site, glance())
-    const isUpdating =
-      rebootingIn(site).length > 0 || (site.applications ?? []).some(({ step }) => isChanging(step))
+    const isUpdating = rebooting.size > 0 || (site.applications ?? []).some(({ step }) => isChanging(step))
     this.#noteReboots(site)
     this.#noteRestarts(apps)
     healthyTime.observe({ releases: releases.map(keyOf), problem: problems[0]?.message, isUpdating })

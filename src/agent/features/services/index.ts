@@ -5,6 +5,7 @@ import type { ServicePorts } from '../../../core/model/service-ports.ts'
 import { otherEpochOf } from '../../../core/status/other-epoch.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
 import type { Context, Feature } from '../../runtime/feature.ts'
+import { isLockedOut } from '../site/locked-out.ts'
 import type { SiteObserver } from '../site/observer.ts'
 import { Announcer } from './announcer.ts'
 import { serviceFailover } from './failover.ts'
@@ -35,7 +36,10 @@ export async function servicesFeature(
     watch,
     nodeIpsFile: new JsonCache(join(root, '/run/muster/node-ips.json')),
     siteName: mdnsName === 'none' ? undefined : `${mdnsName ?? token.name}.local`,
-    isLeftBehind: () => otherEpochOf(view())?.epoch === 'later',
+    isLeftBehind: () => {
+      const current = view()
+      return isLockedOut(current) || otherEpochOf(current)?.epoch === 'later'
+    },
   })
   await announcer.load()
   return {
