@@ -82,6 +82,7 @@ export const realK3sScenarios: readonly string[] = [
   'dual-stack',
   'api-address',
   'site-address',
+  'torn-files',
   'outsiders',
   'disasters',
   'two-machines',

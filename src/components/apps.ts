@@ -118,10 +118,13 @@ function offsiteOf(
         s3 && putObject(s3, { path, bytes: (await stat(path)).size, name, signal, environment })
       const uploadFromHere = async (): Promise<void> => {
         const path = join(own, 'offsite.app')
-        if (s3 !== undefined)
+        if (s3 === undefined) return
+        try {
           await write(path)
-            .then(() => upload(path))
-            .finally(() => rm(path, { force: true }))
+          await upload(path)
+        } finally {
+          await rm(path, { force: true })
+        }
       }
       if (directory === undefined) return uploadFromHere()
       const path = join(directory, name)

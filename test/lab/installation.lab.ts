@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { forSite } from '../../src/adapters/virtual-ip/purposes.ts'
 import { CleanRoot, provideCleanRoot } from '../support/clean-root.ts'
 import { imageToolsLacking } from '../support/image-tools.ts'
 import { isExhaustive } from '../support/sample.ts'
@@ -142,7 +143,11 @@ dpkg --install /shared/muster_*.deb
 ${state}
 cat /etc/default/muster
 muster status
+# A stand-in for keepalived, which needs a cluster.
+printf '[Service]\\nExecStart=sleep 600\\n' > /run/systemd/system/${forSite.unit}.service
+systemctl start ${forSite.unit}
 apt-get remove --yes muster
+[ "$(systemctl is-active ${forSite.unit})" = inactive ]
 ${state}
 apt-get purge --yes muster`)
     expect(said).toContain('configuration in /etc/muster/site.yaml')

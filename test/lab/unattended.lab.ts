@@ -52,7 +52,7 @@ beforeAll(async () => {
 
 afterAll(() => running.disposeAsync())
 
-step('one machine serves, and reports that its bucket is away', async () => {
+scenario('one machine serves, and reports that its bucket is away', async () => {
   await muster(`kubeconfig --wait --timeout ${400 * timeFactor}s`)
   await servesFrom('h1')
   await hears(/BackupFailed( \(\S+\))? since/)
@@ -62,7 +62,7 @@ step('one machine serves, and reports that its bucket is away', async () => {
   expect(await messagesOf('beats')).not.toBe('')
 })
 
-step('it takes an application that another site has proved', async () => {
+scenario('it takes an application that another site has proved', async () => {
   await using registry = await startRegistry({ address: gateway.address4, enter: atGateway(owner.lab) })
   using fleet = new PaperFleet()
   const login = `env DOCKER_CONFIG=${registry.dockerConfig} muster`
@@ -98,7 +98,7 @@ step('it takes an application that another site has proved', async () => {
   await owner.on('laptop', `${login} app apply ${channel}:stable`)
 })
 
-step('a second machine joins', async () => {
+scenario('a second machine joins', async () => {
   await owner.run(`muster lab add --name ${owner.name}`)
   await moveToWorker()
 })
@@ -107,7 +107,7 @@ for (const [dead, other] of [
   ['h2', 'h1'],
   ['h1', 'h2'],
 ] as const)
-  step(`${other} reports a power cut of ${dead}, and takes the address`, async () => {
+  scenario(`${other} reports a power cut of ${dead}, and takes the address`, async () => {
     const name = await owner.on(dead, 'uname -n')
     await owner.lab.cutPower(dead)
     await expect.poll(() => holdersOf(owner.lab, siteAddress), patience).toEqual([other])
@@ -117,7 +117,7 @@ for (const [dead, other] of [
     await checkName(owner.lab)
   })
 
-step('the holder leaves, and is reset', async () => {
+scenario('the holder leaves, and is reset', async () => {
   await moveToWorker()
   await owner.on('h2', 'muster node leave')
   await servesFrom('h1')
@@ -126,7 +126,7 @@ step('the holder leaves, and is reset', async () => {
   await expect.poll(() => muster('get nodes'), patience).toMatch(/ worker /)
 })
 
-step('the holder is banned', async () => {
+scenario('the holder is banned', async () => {
   await moveToWorker()
   await muster(`node ban ${await owner.on('h2', 'uname -n')}`)
   await servesFrom('h1')
@@ -168,11 +168,12 @@ async function install(): Promise<void> {
 }
 
 /** After a step that fails, the others are skipped. */
-function step(title: string, play: () => Promise<void>): void {
-  it(title, async (context) => {
+function scenario(title: string, play: () => Promise<void>): void {
+  it(`no unit fails: ${title}`, async (context) => {
     context.skip(unfinished !== '', `"${unfinished}" failed before`)
     unfinished = title
     await play()
+    expect(await owner.on('h1', 'systemctl --failed --no-legend')).toBe('')
     process.stdout.write(`${title}\n${await muster('alerts list')}\n`)
     unfinished = ''
   })

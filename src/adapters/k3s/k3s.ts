@@ -51,6 +51,7 @@ import { pruneNodes } from './stale-nodes.ts'
 import { StorageWatch } from './storage-watch.ts'
 import type { Readiness } from './diagnosis.ts'
 import { Diagnosis } from './diagnosis.ts'
+import { removeTornFiles } from './torn-files.ts'
 import { UnpackedVersions } from './unpacked.ts'
 import { BinaryVersion } from './version.ts'
 import { withoutProxy } from './proxy-environment.ts'
@@ -320,7 +321,8 @@ class K3sDriver implements Distribution {
     const layout = this.#layout
     // Retried at the next poll if a disk hangs; nothing depends on it.
     if (!this.#hasCleaned)
-      this.#hasCleaned = await repairKubeconfig(layout)
+      this.#hasCleaned = await removeTornFiles(layout)
+        .then(() => repairKubeconfig(layout))
         .then(() => cleanBackups(layout.server))
         .catch(() => false)
     const version = await this.version()
@@ -368,7 +370,7 @@ class K3sDriver implements Distribution {
       ...(database === undefined ? {} : { database }),
       ...(hasEtcdData && (await exists(layout.staleNodes)) ? { hasStaleNodes: true } : {}),
       tombstone: await exists(layout.tombstone),
-      caHash: ca === undefined ? '' : hashOfCa(ca),
+      caHash: ca ? hashOfCa(ca) : '',
       configured: fingerprintOf(await readOwned(this.#init.root)),
       access: await this.#firewall.read(),
       members,

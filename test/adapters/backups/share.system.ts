@@ -75,10 +75,10 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/fuse'))(
     it('ends the wait for slow work only when it hangs, and starts none beside it', async () => {
       using share = scratchDirectory(join(tmpdir(), 'muster-share-'))
       const [time, work] = [new VirtualTime(), Promise.withResolvers<void>()]
-      const next = (): Promise<string> => onShare(share.path, async () => 'ran', time)
+      const another = (): Promise<string> => onShare(share.path, async () => 'ran', time)
       let outcome = 'waiting'
       onShare(share.path, () => work.promise, time).catch((error: unknown) => (outcome = String(error)))
-      for (let seconds = 0; seconds < 600; seconds += 10) await time.pass(10_000).then(next)
+      for (let seconds = 0; seconds < 600; seconds += 10) await time.pass(10_000).then(another)
       expect(outcome).toBe('waiting')
       {
         using _ = hang(share.path)
@@ -86,9 +86,9 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/fuse'))(
         expect(outcome).toContain(hung)
       }
       await sleep(100)
-      await expect(next()).rejects.toThrow(hung)
+      await expect(another()).rejects.toThrow(hung)
       work.resolve()
-      await expect.poll(next, patience).toBe('ran')
+      await expect.poll(another, patience).toBe('ran')
     })
   },
 )

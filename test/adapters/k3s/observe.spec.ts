@@ -1,6 +1,6 @@
 // Proves what the driver reports of a k3s with problems, with a made-up service and files in a temporary directory.
 import { X509Certificate } from 'node:crypto'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -50,6 +50,18 @@ it('a unit that is restarted for ever is called so, with what it said at its end
     crashLooping: true,
     detail: 'no cgroups (4 starts so far)',
   })
+})
+
+it('files that a power cut has emptied are deleted, and are no foreign CA', async () => {
+  const torn = { 'agent/server-ca.crt': '', 'server/tls/etcd/client.key': '\0\0', 'server/cred/passwd': '' }
+  const kept = { 'agent/client-kubelet.key': 'key', 'server/db/etcd/tombstone': '' }
+  const at = (name: string): string => join(root, 'var/lib/rancher/k3s', name)
+  for (const [name, content] of Object.entries({ ...torn, ...kept })) {
+    mkdirSync(dirname(at(name)), { recursive: true })
+    writeFileSync(at(name), content)
+  }
+  expect((await driver.observe()).caHash).toBe('')
+  expect(Object.keys({ ...torn, ...kept }).filter((name) => existsSync(at(name)))).toEqual(Object.keys(kept))
 })
 
 it('a machine whose name is taken says what to do', async () => {

@@ -59,11 +59,12 @@ describe.skipIf(!canNetns).concurrent('on a LAN (needs root)', { timeout: 120_00
   })
 
   it('packets that are slow to decode do not stall discovery', async (context) => {
+    const { expect } = context
     const { client } = await lanOf('flood', context)
     const flood = fileURLToPath(new URL('flood.ts', import.meta.url))
     const decoded = JSON.parse(await mustRun([...enter(client), process.execPath, flood]))
-    context.expect([decoded[65_000], decoded[300]]).toEqual([undefined, 1])
-    context.expect(decoded[9_000]).toBeLessThan(250)
+    expect([decoded[65_000], decoded[300]]).toEqual([undefined, 1])
+    expect(decoded[9_000]).toBeLessThan(250)
   })
 
   it('a name belongs to whoever had it first', async (context) => {
