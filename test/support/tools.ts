@@ -126,13 +126,19 @@ export function provideCosign(): Promise<string> {
 }
 
 export function provideSpdxTools(): Promise<string> {
-  return fromCondaForge('pyspdxtools', 'spdx-tools', '0.8.5')
+  // Its library beartype does not start under Python 3.15.
+  return fromCondaForge('pyspdxtools', 'spdx-tools', '0.8.5', 'python=3.13')
 }
 
-async function fromCondaForge(name: string, packageName: string, version: string): Promise<string> {
+async function fromCondaForge(
+  name: string,
+  packageName: string,
+  version: string,
+  ...pins: readonly string[]
+): Promise<string> {
   const prefix = cacheDirectory(`${name}-${version}`)
   const program = join(prefix, 'bin', name)
-  const from = ['--override-channels', '--channel', 'conda-forge', `${packageName}=${version}`]
+  const from = ['--override-channels', '--channel', 'conda-forge', `${packageName}=${version}`, ...pins]
   if (!existsSync(program))
     await promisify(execFile)('micromamba', ['create', '--yes', '--prefix', prefix, ...from])
   return program

@@ -62,9 +62,10 @@ systemd-run --collect --unit access-point ip netns exec router sh -c 'busybox ud
     await (
       await accessPoint('WPA-PSK', password)
     )(/addresses: wlan0 10\.79/)
+    const shows = watchConsole(lab, 'm1')
     await lab.start('m1', { hasTwoCards: true })
     await reached(lab, 'chartered', 240)
-    expect(lab.console('m1')).toMatch(/addresses: vlan20 10\.79\.0\.\d\s*$/m)
+    expect(await shows(/addresses: .*10\.79.*\s/)).toMatch(/addresses: vlan20 10\.79\.0\.\d\s*$/m)
     await pingAcross()
   })
 

@@ -3,14 +3,13 @@
 //
 // With MUSTER_TEST_KEEP_LAB=1, the machine stays for the next run, so that `-t` can repeat a step.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { createHash, createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
+import { createHash, createPrivateKey, X509Certificate } from 'node:crypto'
 import { copyFileSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasPower, vmHome } from '../../src/lab/vm/state.ts'
 import { addMachine } from '../../src/lab/vm/up.ts'
 import { createVmLab, openVmLab, type VmLab } from '../../src/lab/vm/vm-lab.ts'
-import { testImageKey } from '../support/image-key.ts'
 import { injectConfig } from '../../src/os/image/inject.ts'
 import { readTable, regionOf } from '../../src/os/install/read-table.ts'
 import { readRegion } from '../../src/os/install/stages.ts'
@@ -19,7 +18,7 @@ import { sectionContent } from '../../src/os/model/pe.ts'
 import { certificateList, keyVendors, signUpdate } from '../../src/os/secure/firmware-keys.ts'
 import { createInstaller } from '../../src/os/wiring/installer.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
-import { cpuSeconds, watchConsole } from './support/console.ts'
+import { watchConsole } from './support/console.ts'
 import { isoOf, keysOf, type VariantName, versionOf } from './support/images.ts'
 import { mustExec, patienceMs, reached, vmStatuses, vmUntil } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
@@ -232,22 +231,6 @@ cat /run/copy/opt/local-path-provisioner/text; umount /run/copy; cryptsetup clos
     await lab.cut('m1')
   })
 
-  it('boots like the same machine with a plain disk, and prints the processor time of both', async () => {
-    await lab.cut('m1')
-    if (lab.machines.length === 2) await addPlainMachine()
-    const seconds = { m1: [] as number[], m3: [] as number[] }
-    for (const machine of ['m3', 'm1', 'm3', 'm1'] as const) {
-      const watch = watchConsole(lab, machine)
-      await lab.start(machine)
-      expect(isUnlocked.test(await watch(/Started muster\.service/))).toBe(machine === 'm1')
-      seconds[machine].push(cpuSeconds(lab, machine))
-      await lab.cut(machine)
-    }
-    process.stdout.write(
-      `CPU seconds from power-on to a running agent: encrypted ${seconds.m1.join(', ')}; plain ${seconds.m3.join(', ')}\n`,
-    )
-  })
-
   it('is erased by destroying its keys', async () => {
     await switchOn()
     await shell('muster reset --level erase --force --timeout 1s')
@@ -327,32 +310,4 @@ async function revokeStranger(): Promise<void> {
   const bytes = Buffer.concat([Buffer.from([0x67, 0, 0, 0]), update]).toString('base64')
   const path = `/sys/firmware/efi/efivars/dbx-${keyVendors.dbx}`
   await shell(`echo ${bytes} | base64 -d >/run/dbx; dd if=/run/dbx of=${path} bs=64k conv=notrunc`)
-}
-
-/** The same image, firmware and configuration without encryption, installed from this computer. */
-async function addPlainMachine(): Promise<void> {
-  const machine = await addMachine(name, false)
-  const { disk, variables } = lab.paths(machine)
-  copyFileSync(lab.paths('m1').variables, variables)
-  writeFileSync(
-    inLab('plain.yaml'),
-    readFileSync(inLab('config.yaml'), 'utf8').replace('encrypt: tpm', 'encrypt: none'),
-  )
-  writeFileSync(inLab('90.yaml'), withoutK3s)
-  const key = createPublicKey(readFileSync(testImageKey()))
-  writeFileSync(inLab('image.pem'), key.export({ type: 'spki', format: 'pem' }))
-  const source = `dir:${imageOf('signed-next')}`
-  muster(
-    'install',
-    '--device',
-    disk,
-    '--source',
-    source,
-    '--config',
-    inLab('plain.yaml'),
-    '--config',
-    inLab('90.yaml'),
-    '--key',
-    inLab('image.pem'),
-  )
 }

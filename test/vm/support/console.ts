@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import type { VmLab } from '../../../src/lab/vm/vm-lab.ts'
 import { vmUntil } from './machines.ts'
 
@@ -13,11 +12,4 @@ export function watchConsole(
       const text = lab.console(machine).slice(start)
       return pattern.test(text) ? text : undefined
     })
-}
-
-/** Processor time of a machine's emulator since its power came on. */
-export function cpuSeconds(lab: VmLab, machine: string): number {
-  const { pid } = lab.machines.find(({ name }) => name === machine)!.process!
-  const [user, system] = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ').slice(11, 13)
-  return (Number(user) + Number(system)) / 100
 }
