@@ -62,7 +62,7 @@ export function createKubernetes(root: string, config: AgentConfig): Kubernetes 
     nodes: createKubeNodes(root),
     names: {
       onNode: (names) => writeHostsFile(join(root, '/etc/hosts'), names),
-      inPods: (names) => writeCoreDns(api, names),
+      inPods: (names) => writeCoreDns(api.watched, names),
     },
     volumes: new Volumes(layout, api),
     manifests: new Manifests(layout, api),
@@ -76,9 +76,9 @@ export function createKubernetes(root: string, config: AgentConfig): Kubernetes 
         ? undefined
         : itemsOf(fieldsOf(answer.body)['items']).length > 0
     },
-    probe: new StaticProbePod({ layout, api, readFlags: () => readFlags(root) }),
+    probe: new StaticProbePod({ layout, api: api.watched, readFlags: () => readFlags(root) }),
     externalIp: new ExternalIp({
-      api,
+      api: api.watched,
       readLinks,
       configured: config.k3s.externalIp,
       virtualIps: virtualIpsOf(config),
@@ -89,12 +89,12 @@ export function createKubernetes(root: string, config: AgentConfig): Kubernetes 
       await dns.renewCoreDns(api, name)
       return finding
     },
-    deleteShutdownPods: () => deleteShutdownPods(api),
+    deleteShutdownPods: () => deleteShutdownPods(api.watched),
     addons: async () => {
       // A Deployment with the name of a disabled component is the user's own.
       const disabled = (await readFlags(root))('disable').flatMap((names) => names.split(','))
       return readAddons(
-        api,
+        api.watched,
         ['coredns', 'traefik'].filter((name) => !disabled.includes(name)),
       )
     },

@@ -25,7 +25,7 @@ export async function createServicePorts(
   components: { readonly services: ServiceManager; readonly exec: RunProgram },
   { config, root, networkId, self }: ServicePortsInit,
 ): Promise<ServicePorts> {
-  const api = new KubeApi(layoutUnder(root), '127.0.0.1')
+  const api = new KubeApi(layoutUnder(root), '127.0.0.1').watched
   const directory = join(root, '/run/muster/site-address')
   const siteAddress = config.k3s.enabled ? config.siteAddress : undefined
   // keepalived would hold an address that is no longer configured until the next boot.

@@ -98,8 +98,17 @@ function serverConflict(
   return name === 'server' && isLater ? 'it overrides the server address that muster sets' : undefined
 }
 
+/** By path. Every poll of k3s has the same few files. */
+const parsed = new Map<string, { readonly text: string; readonly settings: readonly Setting[] }>()
+
+function settingsIn(file: K3sFile): readonly Setting[] {
+  const { path, text } = file
+  if (parsed.get(path)?.text !== text) parsed.set(path, { text, settings: parseSettings(file) })
+  return parsed.get(path)!.settings
+}
+
 /** Returns nothing for a file that is not a YAML map: k3s reports that error itself. */
-function settingsIn({ path, text }: K3sFile): readonly Setting[] {
+function parseSettings({ path, text }: K3sFile): readonly Setting[] {
   let content: unknown
   try {
     content = parse(text, { uniqueKeys: false, logLevel: 'silent' })

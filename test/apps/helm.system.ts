@@ -542,3 +542,17 @@ it("shows muster on a Node, beside the kubelet's conditions", async () => {
     /muster\/version=1.*muster\/awaiting-images.*Warning +AppFailed/s,
   )
 })
+
+it('a watched read is reused until another client changes its object', { timeout }, async () => {
+  const read = () => kube.watched.ask('server', { path: '/api/v1/namespaces/default/configmaps/watched' })
+  const isReused = async () => (await read()) === (await read())
+  await expect.poll(isReused, patiently).toBe(true)
+  for (const [verb, status] of [
+    ['create', 200],
+    ['delete', 404],
+  ] as const) {
+    await server.run('kubectl', verb, 'configmap', 'watched')
+    await expect.poll(read, { timeout: 20_000 * timeFactor }).toMatchObject({ status })
+    await expect.poll(isReused, patiently).toBe(true)
+  }
+})

@@ -231,6 +231,7 @@ const httpClients: Readonly<Record<string, string>> = {
   'src/adapters/k3s/etcd-leader.ts': 'gRPC',
   'src/adapters/k3s/hang-probes.ts': 'gRPC',
   'src/adapters/volumes/pods.ts': 'gRPC',
+  'src/adapters/k3s/kube-watches.ts': 'HTTP/2 carries all watches over one connection',
   'src/client/ssh/remote-agent.ts': 'HTTP/2 only carries many connections over one ssh',
   'src/dashboard/page/connection.ts': 'it runs in the browser',
 }
@@ -243,7 +244,8 @@ function checkHttp(file: string, text: string): Violation[] {
     '',
   )
   // Chunks are fetched too, by functions that the file declares or is given.
-  const callsFetch = /(?<![\w.#])fetch\((?!\w+:)/.test(text) && !/[{,] fetch(,| \})|\bfetch(:| =)/.test(text)
+  const callsFetch =
+    /(?<![\w.#])fetch\((?!\s*\w+:)/.test(text) && !/[{,] fetch(,| \})|\bfetch(:| =)/.test(text)
   if (!callsFetch && !/'node:http[s2]?'|from '(http[s2]?|undici)'|globalThis\.fetch/.test(rest)) return []
   return [{ rule: 'http-client', file, detail: 'sends HTTP itself: use `system/http.ts`' }]
 }

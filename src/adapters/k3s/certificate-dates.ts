@@ -1,7 +1,8 @@
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
 import type { CertificateDates } from '../../core/model/time-ports.ts'
-import { namesIn, readIfThere } from '../../system/files.ts'
+import { namesIn } from '../../system/files.ts'
+import { readPolled } from '../../system/polled-files.ts'
 import type { K3sLayout } from './layout.ts'
 
 /** Where a server has certificates, below `server/tls`. The API server uses the last one to call itself. */
@@ -27,7 +28,7 @@ export class CertificateReader {
       for (const name of await namesIn(directory)) {
         if (!name.endsWith('.crt') && name !== servingCopy) continue
         const path = join(directory, name)
-        const text = (await readIfThere(path)) ?? ''
+        const text = (await readPolled(path)) ?? ''
         const key = `${path}\n${text}`
         parsed.set(key, this.#parsed.get(key) ?? datesOf(path, text))
       }

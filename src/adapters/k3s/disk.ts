@@ -3,14 +3,15 @@ import { join } from 'node:path'
 import { ownedPaths } from '../../core/k3s/files.ts'
 import { kubeletShutdown } from '../../core/k3s/shutdown.ts'
 import type { FileIntent, K3sFile } from '../../core/k3s/types.ts'
-import { namesIn, readIfThere, writeDurably } from '../../system/files.ts'
+import { namesIn, writeDurably } from '../../system/files.ts'
+import { readPolled } from '../../system/polled-files.ts'
 import type { K3sLayout } from './layout.ts'
 
 /** Reads muster's own k3s files under a root, for `fingerprintOf`. */
 export async function readOwned(root: string): Promise<readonly FileIntent[]> {
   const found: FileIntent[] = []
   for (const path of ownedPaths) {
-    const content = await readIfThere(join(root, path))
+    const content = await readPolled(join(root, path))
     if (content === undefined) continue
     found.push({ path, content, mode: (await stat(join(root, path))).mode & 0o777 })
   }
@@ -23,7 +24,7 @@ export async function readK3sFiles(root: string, base: string): Promise<readonly
   const names = (await namesIn(directory)).filter((name) => /\.ya?ml$/i.test(name))
   const found: K3sFile[] = []
   for (const path of [base, ...names.map((name) => join(directory, name))]) {
-    const text = await readIfThere(path)
+    const text = await readPolled(path)
     if (text !== undefined) found.push({ path: path.slice(root.length), text })
   }
   return found
@@ -49,6 +50,5 @@ export async function writeOwned(root: string, files: readonly FileIntent[]): Pr
 /** Lets the kubelet delay a shutdown of its machine until its pods have ended. It reads this when k3s starts. */
 export async function writeKubeletShutdown({ agent }: K3sLayout): Promise<void> {
   const path = join(agent, 'etc/kubelet.conf.d', kubeletShutdown.path)
-  if ((await readIfThere(path)) !== kubeletShutdown.text)
-    await writeDurably(path, kubeletShutdown.text, 0o600)
+  if ((await readPolled(path)) !== kubeletShutdown.text) await writeDurably(path, kubeletShutdown.text, 0o600)
 }

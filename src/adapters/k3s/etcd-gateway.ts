@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { EtcdAlarm } from '../../core/k3s/types.ts'
 import type { EtcdMember } from '../../core/model/member.ts'
 import type { EtcdSnapshot } from '../../core/ports.ts'
-import { readIfThere } from '../../system/files.ts'
+import { readPolled } from '../../system/polled-files.ts'
 import type { LeaderMove } from './etcd-leader.ts'
 import { acceptsPeers, moveLeader } from './etcd-leader.ts'
 import { streamSnapshot } from './etcd-snapshot.ts'
@@ -123,7 +123,7 @@ export class EtcdGateway {
   async #credentials(): Promise<Credentials | undefined> {
     const directory = join(this.#layout.tls, 'etcd')
     const [ca, cert, key] = await Promise.all(
-      ['server-ca.crt', 'client.crt', 'client.key'].map((name) => readIfThere(join(directory, name))),
+      ['server-ca.crt', 'client.crt', 'client.key'].map((name) => readPolled(join(directory, name))),
     )
     return ca === undefined || cert === undefined || key === undefined ? undefined : { ca, cert, key }
   }

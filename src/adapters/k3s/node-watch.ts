@@ -1,7 +1,8 @@
 import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
 import { orElse } from '../../core/model/or-else.ts'
-import { exists, readIfThere } from '../../system/files.ts'
+import { exists } from '../../system/files.ts'
+import { readPolled } from '../../system/polled-files.ts'
 import type { KubeApi, KubeAnswer } from './kube-api.ts'
 import type { K3sLayout } from './layout.ts'
 import type { NodeJudgement } from './node-judgement.ts'
@@ -58,9 +59,10 @@ export class NodeWatch {
     if (name === undefined)
       return { isReporting: false, isReady: false, blocker: 'no server has accepted this node yet' }
     const leases = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases'
-    const [node, lease] = await Promise.all(
-      [`/api/v1/nodes/${name}`, `${leases}/${name}`].map((path) => this.#api.ask(as, { path })),
-    )
+    const [node, lease] = await Promise.all([
+      this.#api.ask(as, { path: `/api/v1/nodes/${name}`, mayLag: true }),
+      this.#api.ask(as, { path: `${leases}/${name}` }),
+    ])
     if (!isAnswer(node) || !isAnswer(lease)) return undefined
     const refusal = [node, lease].find(({ status }) => status === 401 || status === 403)
     if (refusal !== undefined)
@@ -76,7 +78,7 @@ export class NodeWatch {
 
   /** The name under which k3s registers, whatever it was configured with: servers write it into this certificate. */
   async #nodeName(): Promise<string | undefined> {
-    const text = await readIfThere(join(this.#layout.agent, 'client-kubelet.crt'))
+    const text = await readPolled(join(this.#layout.agent, 'client-kubelet.crt'))
     // There is none yet, or k3s is writing it.
     return orElse(
       () => /^CN=system:node:(.+)$/m.exec(new X509Certificate(text ?? '').subject)?.[1],

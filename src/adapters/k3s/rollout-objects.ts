@@ -1,5 +1,5 @@
 import { fieldsOf } from '../../core/model/json.ts'
-import type { KubeAnswer, KubeApi } from './kube-api.ts'
+import type { KubeAnswer, KubeApi, KubeRequest } from './kube-api.ts'
 import type { KubeObject } from './kube-objects.ts'
 
 export const holdAnnotation = 'muster/hold'
@@ -58,8 +58,8 @@ export class RolloutObjects {
     this.#api = api
   }
 
-  read(): Promise<RolloutObject | null | undefined> {
-    return this.#get(objectPath)
+  read(mayLag = false): Promise<RolloutObject | null | undefined> {
+    return this.#get(objectPath, { mayLag })
   }
 
   /** The value of a Node's annotation. */
@@ -71,7 +71,10 @@ export class RolloutObjects {
   /** Without its data, which can be large. */
   async findConfigSecret(): Promise<KubeObject['metadata'] | null | undefined> {
     const path = `${secretsPath}?fieldSelector=metadata.name%3D${configSecret.name}`
-    const list = await this.#get<{ readonly items: readonly KubeObject[] | null }>(path, true)
+    const list = await this.#get<{ readonly items: readonly KubeObject[] | null }>(path, {
+      isMetadataOnly: true,
+      mayLag: true,
+    })
     return list && (list.items?.[0]?.metadata ?? null)
   }
 
@@ -110,8 +113,11 @@ export class RolloutObjects {
     return true
   }
 
-  async #get<Found>(path: string, isMetadataOnly = false): Promise<Found | null | undefined> {
-    const answer = await this.#api.askAsNode({ path, isMetadataOnly })
+  async #get<Found>(
+    path: string,
+    options: Omit<KubeRequest, 'path'> = {},
+  ): Promise<Found | null | undefined> {
+    const answer = await this.#api.askAsNode({ ...options, path })
     if (answer?.status === 404) return null
     return answer?.status === 200 ? (answer.body as Found) : undefined
   }

@@ -42,12 +42,13 @@ export function scanLinks(excludeDevices: readonly string[], shared: readonly st
     const own = excludeDevices.includes(device)
     if (!own && (device === 'lo' || isContainerLink(device))) continue
     linkUp ||= !own && hasCarrier(device)
+    const index = Number(readDevice(device, 'ifindex') ?? 0)
     for (const entry of list ?? []) {
       if (entry.internal || entry.cidr === null || shared.some((each) => sameIp(each, entry.address)))
         continue
       const address: InterfaceAddress = {
         device,
-        index: Number(readDevice(device, 'ifindex') ?? 0),
+        index,
         family: entry.family === 'IPv4' ? 4 : 6,
         address: entry.address,
         cidr: entry.cidr,

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { podsOrder } from '../../core/k3s/shutdown.ts'
 import type { RunProgram, ServiceManager, ServiceState, ServiceUnit } from '../../core/ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { statFields } from '../../system/processes.ts'
 import { lastRuns } from './runs.ts'
 
 /**
@@ -34,10 +35,19 @@ export function systemdServices(
   }
   const show = (name: string): Promise<string> =>
     systemctl(name, 'show', `${name}.service`, `--property=${properties.join(',')}`)
+  /** A unit runs as long as its main process does, and that is much cheaper to ask. */
+  const running = new Map<string, { state: ServiceState; start: string; untilMs: number }>()
   const state = async (name: string): Promise<ServiceState> => {
     // This is asked often, so no program is started if there is no unit of that name.
     if (!searched.some((each) => existsSync(join(each, `${name}.service`)))) return readState(name, absent)
-    return readState(name, await show(name))
+    const known = running.get(name)
+    if (known !== undefined && performance.now() < known.untilMs && startOf(known.state) === known.start)
+      return known.state
+    const shown = readState(name, await show(name))
+    const start = startOf(shown)
+    if (start === undefined) running.delete(name)
+    else running.set(name, { state: shown, start, untilMs: performance.now() + runningLastsMs })
+    return shown
   }
   /** Writes a file if its text differs. Returns whether it did. */
   const renew = async (path: string, text: string, mode: number): Promise<boolean> => {
@@ -100,6 +110,14 @@ export function systemdServices(
       return lastRuns(log?.stdout ?? '')
     },
   }
+}
+
+const runningLastsMs = 60_000
+
+/** When the main process of a running unit started; undefined if it has ended. */
+function startOf({ state, pid }: ServiceState): string | undefined {
+  const fields = state === 'running' && pid !== undefined ? statFields(pid) : undefined
+  return fields?.[0] === 'Z' ? undefined : fields?.[19]
 }
 
 /** Enough for two starts of a k3s server. */

@@ -42,15 +42,28 @@ function cacheOf(root: string): JsonCache<readonly string[]> {
   return new JsonCache(join(root, systemPaths.config, hostPathsFile))
 }
 
+/** By the path of a specification, which never changes. A full node has hundreds. */
+let mountsRead: ReadonlyMap<string, readonly string[]> = new Map()
+
 async function writableMounts(root: string): Promise<ReadonlySet<string>> {
-  const sources = new Set<string>()
+  const found = new Map<string, readonly string[]>()
   for (const id of await namesIn(join(root, bundles))) {
-    const { mounts } = fieldsOf(parseJson((await readIfThere(join(root, bundles, id, 'config.json'))) ?? ''))
-    for (const { type, source, options } of Array.isArray(mounts) ? mounts.map(fieldsOf) : [])
-      if (type === 'bind' && !(Array.isArray(options) && options.includes('ro')))
-        sources.add(resolve('/', String(source)))
+    const path = join(root, bundles, id, 'config.json')
+    const sources = mountsRead.get(path) ?? (await writableIn(path))
+    if (sources !== undefined) found.set(path, sources)
   }
-  return sources
+  mountsRead = found
+  return new Set([...found.values()].flat())
+}
+
+/** Undefined while containerd is writing it. */
+async function writableIn(path: string): Promise<readonly string[] | undefined> {
+  const { mounts } = fieldsOf(parseJson((await readIfThere(path)) ?? ''))
+  if (!Array.isArray(mounts)) return undefined
+  return mounts
+    .map(fieldsOf)
+    .filter(({ type, options }) => type === 'bind' && !(Array.isArray(options) && options.includes('ro')))
+    .map(({ source }) => resolve('/', String(source)))
 }
 
 /** The parts of a mounted path that persist, and are neither a volume nor the system's own state. */

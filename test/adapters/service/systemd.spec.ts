@@ -1,5 +1,6 @@
 // Proves the units and calls that systemd gets, and how its answers are read, with a recorded `systemctl`.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -233,4 +234,17 @@ describe('systemctl', () => {
   ])('%s means %s', (output, state) => {
     expect(readState('k3s', output).state).toBe(state)
   })
+})
+
+it('asks systemd about a running unit again once its process has ended', async () => {
+  using main = spawn('sleep', ['600'])
+  const services = systemdServices({ exec }, { directory })
+  writeFileSync(join(directory, 'k3s.service'), '')
+  show = `LoadState=loaded\nActiveState=active\nMainPID=${main.pid}\n`
+  expect(await services.state('k3s')).toEqual(await services.state('k3s'))
+  expect(calls).toHaveLength(1)
+  main.kill()
+  await once(main, 'exit')
+  show = 'LoadState=loaded\nActiveState=failed\n'
+  expect(await services.state('k3s')).toMatchObject({ state: 'failed' })
 })

@@ -36,7 +36,7 @@ export class Publisher {
     const { kubernetes, time } = this.#context
     const { watch, events } = this.#neighbours
     const config = await this.#requests.check()
-    const object = await watch.readObject()
+    const object = await watch.readObject({ mayLag: true })
     if (object === undefined) return
     if (object !== null && config !== undefined) {
       const now = new Date(time.wallMs()).toISOString().replace(/\.\d+/, '')

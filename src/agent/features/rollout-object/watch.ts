@@ -104,7 +104,7 @@ export class RolloutWatch implements Controller {
     )
     const intervalMs = isWaiting ? Math.min(idleMs, perNodeMs * body.assignments.length) : idleMs
     if (time.now() - this.#readAt >= intervalMs) await this.refresh()
-    else if (this.#isPoller) await this.readObject()
+    else if (this.#isPoller) await this.readObject({ mayLag: true })
     this.#onChange()
   }
 
@@ -123,9 +123,11 @@ export class RolloutWatch implements Controller {
   }
 
   /** Deleting the object must not start what its spec has stopped, so an object without a spec leaves the last one in force. */
-  readObject(): Promise<RolloutObject | null | undefined> {
+  readObject({ mayLag = false }: { readonly mayLag?: boolean } = {}): Promise<
+    RolloutObject | null | undefined
+  > {
     return this.#inTurn(async () => {
-      const object = await this.#init.kubernetes.rollouts.read()
+      const object = await this.#init.kubernetes.rollouts.read(mayLag)
       this.#failsSince = object === undefined ? (this.#failsSince ?? this.#init.time.now()) : undefined
       if (!object || !this.#rollout.channel?.isDelegated) return object
       this.#hasAnswer = true
