@@ -154,6 +154,8 @@ export interface AppPorts {
           bytes: number,
           signal: AbortSignal,
         ): Promise<void>
+        /** Left out: every copy stays. */
+        readonly retention?: { readonly count: number; remove(name: string): Promise<void> }
         /** @param name the whole name if it is known, without which no bucket is asked */
         find(ending: string, name: string | undefined, signal: AbortSignal): Promise<Pack | undefined>
       }

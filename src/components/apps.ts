@@ -103,10 +103,22 @@ function offsiteOf(
 ): AppPorts['offsite'] {
   const directory = backup.directory === undefined ? undefined : join(root, backup.directory)
   const own = join(root, appPaths.directory)
-  const { s3 } = backup
+  const { s3, keptReleases: count } = backup
   /** Releases that only the directory still lacks. A retry must not upload them again. */
   const inBucket = new Set<string>()
   return {
+    ...(directory !== undefined &&
+      count !== undefined && {
+        retention: {
+          count,
+          remove: (name) =>
+            onShare(directory, async () => {
+              // A share that is not mounted still has the file.
+              await stat(directory)
+              await rm(join(directory, name), { force: true })
+            }),
+        },
+      }),
     async save(name, pack, bytes, signal) {
       const { requireRoom } = await import('../adapters/backups/offsite.ts')
       const { putObject } = await import('../adapters/backups/s3.ts')

@@ -1,6 +1,6 @@
 import type { S3Target } from '../core/ports.ts'
 import { readS3Address } from './s3-address.ts'
-import { type BackupBlock, statusIntervalMs, type VolumesBlock } from './schema/backup.ts'
+import { type BackupBlock, offsiteIntervalMs, statusIntervalMs, type VolumesBlock } from './schema/backup.ts'
 import { durationMs } from './schema/fields.ts'
 import type { Statements } from './statements.ts'
 
@@ -8,6 +8,10 @@ import type { Statements } from './statements.ts'
 export interface BackupConfig {
   readonly directory: string | undefined
   readonly s3: S3Target | undefined
+  /** The time between two off-site copies of etcd, if it is not the usual one. */
+  readonly offsiteMs?: number
+  /** Left out: no release is ever deleted from the directory. */
+  readonly keptReleases?: number
   /** The time between two statuses, if it is not the usual one. Null: the site leaves none. */
   readonly statusMs?: number | null
 }
@@ -19,9 +23,13 @@ export function readBackup(
   block: BackupBlock | undefined,
   statements: Statements,
 ): { backup?: BackupConfig } {
-  const { directory, s3 } = block ?? {}
-  const status = readStatus(block ?? {}, statements)
-  if (s3 === undefined) return directory === undefined ? {} : { backup: { directory, s3, ...status } }
+  const { directory, s3, keep_releases: keptReleases } = block ?? {}
+  const more = {
+    ...(keptReleases !== undefined && { keptReleases }),
+    ...readStatus(block ?? {}, statements),
+    ...readOffsiteInterval(block ?? {}, statements),
+  }
+  if (s3 === undefined) return directory === undefined ? {} : { backup: { directory, s3, ...more } }
   const missing = requiredKeys.filter((key) => s3[key] === undefined)
   if (missing.length > 0)
     statements.error('muster.backup.s3', `needs ${missing.map((key) => `\`${key}\``).join(', ')}`)
@@ -38,8 +46,19 @@ export function readBackup(
     statements.warning('muster.backup.s3.secret_access_key', 'is the ID of an access key, not its secret')
   const address = readS3Address(s3, statements)
   return {
-    backup: { directory, s3: { ...address, accessKeyId, secretAccessKey, proxy: s3.proxy }, ...status },
+    backup: { directory, s3: { ...address, accessKeyId, secretAccessKey, proxy: s3.proxy }, ...more },
   }
+}
+
+function readOffsiteInterval(
+  { offsite_interval: interval }: BackupBlock,
+  statements: Statements,
+): Pick<BackupConfig, 'offsiteMs'> {
+  if (interval === undefined) return {}
+  const offsiteMs = durationMs(interval)
+  if (offsiteMs < offsiteIntervalMs.usual || offsiteMs > offsiteIntervalMs.max)
+    statements.error('muster.backup.offsite_interval', 'must be between 1h and 24h')
+  return { offsiteMs }
 }
 
 function readStatus(

@@ -185,6 +185,7 @@ export class BackupSite implements AsyncDisposable {
     node.backups = new BackupController({
       signal,
       files: node.files,
+      offsiteMs: this.#offsite?.offsiteMs,
       offsiteRetry: new JsonCache(join(node.root, 'offsite-retry.json')),
       crypto: node.crypto,
       distribution: {

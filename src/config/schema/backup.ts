@@ -15,10 +15,13 @@ const proxyError = 'expected true, false, or a URL such as http://proxy.example.
 export interface BackupBlock {
   directory?: string | undefined
   s3?: S3Block | undefined
+  offsite_interval?: string | undefined
+  keep_releases?: number | undefined
   status?: boolean | undefined
   status_interval?: string | undefined
 }
 
+export const offsiteIntervalMs = { usual: 3_600_000, max: 86_400_000 } as const
 export const statusIntervalMs = { min: 5_000, usual: 300_000, max: 3_600_000 } as const
 
 /** Schema of the block `muster.backup:`. */
@@ -68,6 +71,15 @@ export const backupSchema: z.ZodType<BackupBlock | undefined> = z
       .describe(
         'An S3 bucket that servers upload backups to. muster never deletes there: set a lifecycle rule.',
       ),
+    offsite_interval: duration(
+      'The time between two off-site copies of scheduled etcd backups, from 1h to 24h.',
+      offsiteIntervalMs.usual,
+    ),
+    keep_releases: whole(
+      1,
+      1_000,
+      'How many earlier releases of each application a server keeps in the directory, which no other site may use. Default: all.',
+    ),
     status: flag(
       'Whether the site also leaves its status there, for `muster fleet`. It is signed, but not encrypted.',
       true,

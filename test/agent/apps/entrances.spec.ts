@@ -84,7 +84,10 @@ async function newSite() {
     await media.reconcile(onePass)
     rmSync(stick, { recursive: true, force: true })
     for (const { value, version } of await coordinator.read())
-      await coordinator.write({ ...value, step: 'running', running: value.wanted }, version)
+      await coordinator.write(
+        { ...value, step: 'running', running: value.wanted, previous: value.running },
+        version,
+      )
     return `${media.condition?.message}`
   }
   return {
@@ -142,6 +145,22 @@ it('a node that no peer can give a release finds it under the name of its off-si
   const { release } = site.record().running!
   const library = new Library({ ...fresh, offsite })
   expect(await library.get(release, blobsOf)).toMatchObject({ version: '2' })
+})
+
+it('keep_releases deletes the oldest off-site copies, and none that a rollback needs', async () => {
+  const site = await newSite()
+  const names = new Set<string>()
+  const offsite: AppPorts['offsite'] = {
+    save: async (name) => void names.add(name),
+    find: async () => undefined,
+    retention: { count: 1, remove: async (name) => void names.delete(name) },
+  }
+  for (const version of ['2', '3', '4', '5', '6']) {
+    await site.plug(await site.signed(version))
+    await site.memory.hear({ items: [], held: [], serials: {} })
+    await offsiteCopies({ ...site, offsite }).reconcile(onePass)
+  }
+  expect([...names].map((name) => name.split('-')[1])).toEqual(['4', '5', '6'])
 })
 
 it('an old or foreign stick changes nothing, and says so', async () => {

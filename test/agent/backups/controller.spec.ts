@@ -329,6 +329,22 @@ it('an off-site directory gets the same file once it exists, and only backups ar
   ])
 })
 
+it('a longer off-site interval skips scheduled backups, but no requested one', async () => {
+  await using site = new BackupSite({
+    nodes: 1,
+    servers: 1,
+    offsite: { directory: '/share', s3: undefined, offsiteMs: 3 * hourMs },
+  })
+  const share = join(site.node(0).root, 'share')
+  mkdirSync(share, { recursive: true })
+  await site.pass()
+  await site.pass(minuteMs)
+  for (site.revision = 2; site.revision < 6; site.revision++) await site.pass(hourMs)
+  await site.serving(site.node(0).backups.take(() => undefined, never))
+  await site.pass()
+  expect(readdirSync(share).map((each) => /r0+(\d)/.exec(each)?.[1])).toEqual(['1', '4', '6'])
+})
+
 it('an off-site directory in memory gets no copy', async () => {
   await using site = await started(1, 1, '/share')
   const { backups, root } = site.node(0)

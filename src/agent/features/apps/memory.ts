@@ -13,6 +13,8 @@ interface Kept {
   /** The held releases whose images this node has had. */
   readonly imported: readonly Hash[]
   readonly copiedOffsite: readonly Hash[]
+  /** With `muster.backup.keep_releases`: this node's copies in the off-site directory, the oldest first. */
+  readonly offsiteFiles?: readonly { readonly app: string; readonly release: Hash; readonly name: string }[]
 }
 
 /** What a node remembers about applications, whatever happens to etcd. */

@@ -1,5 +1,6 @@
 import { packOf, streamPack } from '../../../apps/pack.ts'
 import type { AppPorts } from '../../../apps/ports.ts'
+import { heldBy } from '../../../apps/record.ts'
 import { blobsOf, bytesOf } from '../../../apps/release.ts'
 import type { AppStore } from '../../../apps/store.ts'
 import type { Controller } from '../../runtime/controller.ts'
@@ -24,11 +25,29 @@ export function offsiteCopies({
   memory,
   signal,
 }: OffsiteInit): Controller {
-  const copy = async (name: string, release: string): Promise<void> => {
+  const copy = async (app: string, name: string, release: string): Promise<void> => {
     const pack = await packOf(await library.get(release, blobsOf), appStore.read)
     await offsite!.save(name, () => streamPack(pack, signal), bytesOf(pack.chunks), signal)
     const others = memory.kept.copiedOffsite.filter((id) => memory.announcement.held.includes(id))
-    await memory.change({ copiedOffsite: [...others, release] })
+    await memory.change({
+      copiedOffsite: [...others, release],
+      ...(offsite!.retention && { offsiteFiles: [...filesWithout(name), { app, release, name }] }),
+    })
+  }
+  const filesWithout = (name: string) => (memory.kept.offsiteFiles ?? []).filter((file) => file.name !== name)
+  const prune = async (): Promise<void> => {
+    const { retention } = offsite!
+    if (retention === undefined || !memory.isCurrent) return
+    const needed = [...memory.announcement.held, ...coordinator.records.flatMap(heldBy)]
+    const earlier = (memory.kept.offsiteFiles ?? []).filter(({ release }) => !needed.includes(release))
+    for (const files of Map.groupBy(earlier, ({ app }) => app).values())
+      for (const { name, release } of files.slice(0, -retention.count)) {
+        await retention.remove(name)
+        await memory.change({
+          offsiteFiles: filesWithout(name),
+          copiedOffsite: memory.kept.copiedOffsite.filter((id) => id !== release),
+        })
+      }
   }
   return {
     name: 'app-offsite',
@@ -42,10 +61,11 @@ export function offsiteCopies({
       for (const { name, running } of coordinator.records) {
         if (running === null || memory.kept.copiedOffsite.includes(running.release)) continue
         // While one target fails, the other must still get every application.
-        await copy(offsiteName(name, running), running.release).catch((error: unknown) =>
+        await copy(name, offsiteName(name, running), running.release).catch((error: unknown) =>
           failures.push(error),
         )
       }
+      await prune().catch((error: unknown) => failures.push(error))
       if (failures.length > 0) throw failures[0]
       return undefined
     },

@@ -44,7 +44,7 @@ const unservedMs: number = 3 * 60_000
 export interface BackupControllerInit
   extends
     Pick<SealerInit, 'state' | 'siteConfig' | 'recoveryKeys' | 'view' | 'crypto'>,
-    Pick<TakerInit, 'offsiteRetry'>,
+    Pick<TakerInit, 'offsiteRetry' | 'offsiteMs'>,
     Uses<'logger' | 'time' | 'signal' | 'connected' | 'chunks'> {
   readonly files: BackupFiles
   readonly distribution: Pick<Distribution, 'snapshot' | 'rehearse'>

@@ -19,6 +19,7 @@ export function backupsFeature(
     ...context,
     files: context.backupFiles,
     offsiteRetry: new JsonCache(join(context.root, context.config.stateDirectory, 'offsite-retry.json')),
+    offsiteMs: context.config.backup?.offsiteMs,
     state: context.store,
     view: context.glance,
     siteConfig: () => token.siteConfig(),

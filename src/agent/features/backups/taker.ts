@@ -1,4 +1,5 @@
 import type { BackupFiles, StoredBackup } from '../../../components/backups.ts'
+import { offsiteIntervalMs } from '../../../config/schema/backup.ts'
 import type { RetentionContext } from '../../../core/backups/retention.ts'
 import type { BackupReason, ScheduleInput } from '../../../core/backups/schedule.ts'
 import {
@@ -30,12 +31,14 @@ export interface TakerInit extends Uses<'logger' | 'now' | 'signal'> {
   readonly files: Pick<BackupFiles, 'store' | 'copyOffsite'>
   /** The backup whose off-site copy has failed. A restart must not pass for a cure. */
   readonly offsiteRetry?: JsonCache<{ readonly id?: string; readonly fault?: string }>
+  /** Of the scheduled backups, only one in this time goes off-site. */
+  readonly offsiteMs?: number | undefined
   /** Undefined unless the cluster is active. */
   readonly situation: () => Situation | undefined
 }
 
-/** With one server, only some of the scheduled backups go off-site. */
-const offsiteIntervalMs: number = 55 * 60_000
+/** The backup that is due one interval after a copy may come slightly early. */
+const offsiteSlackMs: number = 5 * 60_000
 
 /** Any node can request backups. This keeps one that misbehaves from loading etcd without a break. */
 const requestPauseMs = 5_000
@@ -145,7 +148,8 @@ export class Taker {
       { reason: 'BackupTaken' },
       `took backup ${backup.id.slice(0, 12)} ${reasonTexts[reason]}: revision ${revision}, ${bytes} bytes`,
     )
-    const isOffsiteDue = reason !== 'schedule' || now() - this.#offsiteAt >= offsiteIntervalMs
+    const { offsiteMs = offsiteIntervalMs.usual } = this.#init
+    const isOffsiteDue = reason !== 'schedule' || now() - this.#offsiteAt >= offsiteMs - offsiteSlackMs
     if (files.copyOffsite !== undefined && (isOffsiteDue || this.#toCopy !== undefined)) this.#toCopy = backup
     if (isTrialDue(survey.trial, { reason, elapsedSeconds }, uptimeMs))
       this.#trial.offer(() => trials.run(holdings.use(backup), fileKey))
@@ -157,7 +161,7 @@ export class Taker {
 
   async #copyOffsite(context: RetentionContext): Promise<void> {
     const { files, holdings, signal, now, offsiteRetry } = this.#init
-    const backup = this.#toCopy!
+    const [backup, startedAt] = [this.#toCopy!, now()]
     try {
       if (files.store.all.includes(backup)) await files.copyOffsite?.(holdings.use(backup), context, signal)
     } catch (error) {
@@ -167,7 +171,7 @@ export class Taker {
       throw error
     }
     if (this.#shown.offsiteFault !== undefined) await offsiteRetry?.save({})
-    this.#offsiteAt = now()
+    this.#offsiteAt = startedAt
     if (this.#toCopy === backup) this.#toCopy = undefined
     this.#show({ offsiteFault: undefined })
   }
