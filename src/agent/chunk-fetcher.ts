@@ -7,6 +7,7 @@ import type { Time } from '../system/time.ts'
 import { ahead } from '../system/ahead.ts'
 import { chunksOf } from '../system/chunk-index.ts'
 import { RequestDepth } from './request-depth.ts'
+import { SharedChunks } from './shared-chunks.ts'
 
 /**
  * How long to wait for the followed peer if it does not have the next chunk yet. Nodes start seconds apart, and
@@ -199,46 +200,4 @@ function describeStall(sources: number): string {
   return sources === 0
     ? 'no connected node has it'
     : `none of the ${counted(sources, 'connected node')} is sending the next chunk`
-}
-
-/** Bytes of chunks kept in memory after they arrive, so that peers can fetch them before they are written to disk. */
-const keptBytesMax = 8 * 1_024 * 1_024
-/** The first chunks stay. A slot gets its first block only after its verification, and followers would wait for that. */
-const pinnedChunks = 8
-
-/** Chunks that are in flight or have just arrived. Concurrent requests for one chunk share a single download. */
-class SharedChunks {
-  readonly #chunks = new Map<Hash, { readonly bytes: Promise<Uint8Array>; size: number }>()
-  #keptBytes = 0
-
-  /** The chunk, if it is cached or in flight. */
-  find(id: Hash): Promise<Uint8Array> | undefined {
-    return this.#chunks.get(id)?.bytes
-  }
-
-  /** Downloads a chunk unless it is cached or in flight. */
-  get(id: Hash, work: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const known = this.find(id)
-    if (known !== undefined) return known
-    const entry = { bytes: work(), size: 0 }
-    this.#chunks.set(id, entry)
-    entry.bytes.then(
-      ({ byteLength }) => {
-        entry.size = byteLength
-        this.#keptBytes += byteLength
-        this.#evictOldest()
-      },
-      () => this.#chunks.delete(id),
-    )
-    return entry.bytes
-  }
-
-  #evictOldest(): void {
-    for (const [id, { size }] of this.#chunks.entries().drop(pinnedChunks)) {
-      if (this.#keptBytes <= keptBytesMax) return
-      if (size === 0) continue
-      this.#chunks.delete(id)
-      this.#keptBytes -= size
-    }
-  }
 }

@@ -25,7 +25,7 @@ import { auditIn } from './operations/audit.ts'
 import { OperationBoard } from './operations/board.ts'
 import { rebootsOf } from './operations/reboots.ts'
 import { isMachine } from './own-config.ts'
-import { assemble, type Context, type Feature, readChunkOf } from './runtime/feature.ts'
+import { assemble, chunkReaderOf, type Context, type Feature } from './runtime/feature.ts'
 
 export interface Features {
   readonly all: readonly Feature[]
@@ -126,6 +126,6 @@ export async function createFeatures(context: Context): Promise<Features> {
     config.metrics &&
       (await import('./features/metrics/index.ts')).metricsFeature(context, clock, events, volumes),
   ])
-  context.chunks.serve((chunk) => readChunkOf(features.all, chunk))
+  context.chunks.serve(chunkReaderOf(features.all))
   return { ...features, backups: backups.service, system: releases.system }
 }

@@ -389,8 +389,14 @@ export interface ChunkExchange {
   /**
    * Asks one machine for a chunk, and checks what it sends. `absent`: it does not have it yet. `busy`: it serves as many
    * others as it can. Throws if it does not answer, or with other bytes.
+   * @param isRange it names a place in a file instead, and the caller checks the whole file
    */
-  fetch(from: NodeId, chunk: Hash, signal: AbortSignal): Promise<Uint8Array | 'absent' | 'busy'>
+  fetch(
+    from: NodeId,
+    chunk: Hash,
+    signal: AbortSignal,
+    isRange?: boolean,
+  ): Promise<Uint8Array | 'absent' | 'busy'>
 }
 
 /** A long-running program as the machine's supervisor sees it. */

@@ -8,13 +8,13 @@ let movedBytes = 0
 let idle: NodeJS.Timeout | undefined
 
 /**
- * Suspends the agent's tight heap limits during a large transfer. Buffers count towards them, so V8 would mark the whole heap
- * every few megabytes, which takes as long as the transfer itself.
+ * Loosens the agent's tight heap limits during a large transfer. Buffers count towards them, so V8 would mark the whole heap
+ * every few megabytes, which takes as long as the transfer itself. With more room than this, dead buffers would fill it.
  */
 export function noteBulkBytes(bytes: number): void {
   if (movedBytes < largeBytes && movedBytes + bytes >= largeBytes) {
     setFlagsFromString('--no-optimize-for-size')
-    setFlagsFromString('--heap-growing-percent=200')
+    setFlagsFromString('--heap-growing-percent=50')
   }
   movedBytes += bytes
   idle = idle?.refresh() ?? setTimeout(restoreLimits, idleMs).unref()

@@ -1,5 +1,6 @@
 import { open } from 'node:fs/promises'
 import { chunksOf, fileChunkBytes, indexOf, offsetOf } from './chunk-index.ts'
+import { isRange, parseRange, rangedFileId } from './file-ranges.ts'
 import { readPart } from './files.ts'
 import { sha256, sha256InPool } from './sha256.ts'
 
@@ -25,17 +26,30 @@ interface ServedFile {
 export class ServedFiles {
   readonly #byPath = new Map<string, ServedFile>()
   readonly #byChunk = new Map<string, readonly ServedFile[]>()
+  readonly #ranged = new Map<string, string>()
 
   /** Returns the id under which peers fetch the file. */
   add(path: string, index: Buffer): string {
-    this.remove(path)
+    this.#removeIndex(path)
     const file = { path, index, id: sha256(index) }
     this.#byPath.set(path, file)
     for (const chunk of namesOf(file)) this.#byChunk.set(chunk, [...(this.#byChunk.get(chunk) ?? []), file])
     return file.id
   }
 
+  /** The same for peers that check the file themselves. */
+  addRanges(path: string, bytes: number): string {
+    const id = rangedFileId(path, bytes)
+    this.#ranged.set(parseRange(id).file, path)
+    return id
+  }
+
   remove(path: string): void {
+    this.#ranged.delete(parseRange(rangedFileId(path, 0)).file)
+    this.#removeIndex(path)
+  }
+
+  #removeIndex(path: string): void {
     const file = this.#byPath.get(path)
     if (file === undefined) return
     this.#byPath.delete(path)
@@ -48,12 +62,20 @@ export class ServedFiles {
 
   /** Undefined if no file has an undamaged copy. */
   async readChunk(chunk: string): Promise<Uint8Array | undefined> {
+    if (isRange(chunk)) return this.#readRange(chunk)
     for (const { path, index, id } of this.#byChunk.get(chunk) ?? []) {
       if (id === chunk) return index
       const bytes = await readPart(path, offsetOf(index, chunk) ?? 0, fileChunkBytes).catch(() => undefined)
       if (bytes !== undefined && (await sha256InPool(bytes)) === chunk) return bytes
     }
     return undefined
+  }
+
+  async #readRange(name: string): Promise<Uint8Array | undefined> {
+    const { file, number } = parseRange(name)
+    const path = this.#ranged.get(file)
+    if (path === undefined) return undefined
+    return readPart(path, number * fileChunkBytes, fileChunkBytes).catch(() => undefined)
   }
 }
 

@@ -18,7 +18,7 @@ export function keepHeapSmall(): void {
 export function settleHeap(): void {
   flushCompileCache()
   // V8 shrinks the young generation when the process is idle. From then on, it stays at 2 MB instead of growing to 48.
-  setFlagsFromString('--semi-space-growth-factor=1')
+  keepHeapSmall()
   // With so small a space, waking other threads costs more than the collection.
   setFlagsFromString('--no-parallel-scavenge')
   limitHeap()

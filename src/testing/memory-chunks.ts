@@ -77,7 +77,12 @@ class MemoryChunkExchange implements ChunkExchange {
     this.#read = read
   }
 
-  async fetch(from: NodeId, chunk: Hash, signal: AbortSignal): Promise<Uint8Array | 'absent' | 'busy'> {
+  async fetch(
+    from: NodeId,
+    chunk: Hash,
+    signal: AbortSignal,
+    isRange = false,
+  ): Promise<Uint8Array | 'absent' | 'busy'> {
     signal.throwIfAborted()
     const source = this.#medium.find(from)
     const isThere = this.#medium.find(this.#id) === this && this.#medium.members.has(this.#id)
@@ -89,7 +94,7 @@ class MemoryChunkExchange implements ChunkExchange {
     signal.removeEventListener('abort', abort)
     if (this.#medium.find(from) !== source) throw new Error(`${from} has gone`)
     if (typeof answer === 'string') return answer
-    if (sha256(answer) === chunk) return answer
+    if (isRange || sha256(answer) === chunk) return answer
     throw new Error(`${from} sent other bytes`)
   }
 

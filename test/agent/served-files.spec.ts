@@ -6,6 +6,7 @@ import { buffer } from 'node:stream/consumers'
 import { afterAll, describe, expect, it } from 'vitest'
 import { ChunkFetcher } from '../../src/agent/chunk-fetcher.ts'
 import { fileChunkBytes } from '../../src/system/chunk-index.ts'
+import { rangesOf } from '../../src/system/file-ranges.ts'
 import { indexFile, ServedFiles } from '../../src/system/served-files.ts'
 import { sha256 } from '../../src/system/sha256.ts'
 import { realTime } from '../../src/system/time.ts'
@@ -39,6 +40,19 @@ describe('a served file', () => {
     const bytes = randomBytes(size)
     expect(await digestOf(await serve(`${size}`, bytes))).toBe(sha256(bytes))
   })
+
+  it.each([0, fileChunkBytes, 2 * fileChunkBytes + 1])(
+    'is read by ranges with %i bytes, beside its index, until it is removed',
+    async (size) => {
+      const [bytes, path] = [randomBytes(size), join(directory, 'ranged')]
+      const ranges = [...rangesOf(files.addRanges(path, size))]
+      const read = () => Promise.all(ranges.map((range) => files.readChunk(range)))
+      expect(await digestOf(await serve('ranged', bytes))).toBe(sha256(bytes))
+      expect(sha256(Buffer.concat((await read()) as Uint8Array[]))).toBe(sha256(bytes))
+      files.remove(path)
+      expect((await read()).filter(Boolean)).toEqual([])
+    },
+  )
 
   it('is available as long as one undamaged copy is', async () => {
     const bytes = randomBytes(1_000)

@@ -44,12 +44,12 @@ export class Libp2pChunks extends MemberProtocol implements ChunkExchange {
     this.#server.serve(read)
   }
 
-  async fetch(from: NodeId, chunk: Hash, signal: AbortSignal): Promise<Answer> {
+  async fetch(from: NodeId, chunk: Hash, signal: AbortSignal, isRange = false): Promise<Answer> {
     signal.throwIfAborted()
     const answer = await unlessAborted(this.#requestWithinRate(from, chunk), signal)
     if (typeof answer === 'string') return answer
     noteBulkBytes(answer.byteLength)
-    if ((await sha256InPool(answer)) === chunk) return answer
+    if (isRange || (await sha256InPool(answer)) === chunk) return answer
     const fault = new Error(`${from} sent a chunk that does not match its hash`)
     void this.#streams.get(from)?.then((stream) => stream.end(fault))
     throw fault

@@ -1,8 +1,9 @@
 import type { Stream } from '@libp2p/interface'
+import { orElse } from '../../core/model/or-else.ts'
 import type { ChunkRateLimit } from './chunk-rate-limit.ts'
 import { DelayWindow, windowBytesMax } from './delay-window.ts'
 
-/** What `@libp2p/yamux` has beyond `Stream`. It answers each data frame with a window update, in every release of muster. */
+/** What `@libp2p/yamux` has beyond `Stream`. It answers data with a window update immediately, in every release of muster. */
 interface YamuxStream extends Stream {
   recvWindow: number
   readonly sendWindowCapacity: number
@@ -14,7 +15,17 @@ interface YamuxStream extends Stream {
 export function widenWindow(stream: Stream): void {
   const yamux = stream as YamuxStream
   yamux.recvWindow = windowBytesMax
-  yamux.sendWindowUpdate()
+  const update = yamux.sendWindowUpdate.bind(yamux)
+  update()
+  // Each update is encrypted and sent by itself, so one acknowledges all frames that have arrived together.
+  let due: NodeJS.Immediate | undefined
+  yamux.sendWindowUpdate = () => {
+    due ??= setImmediate(() => {
+      due = undefined
+      // The connection may be closing, which ends the stream too.
+      if (stream.status === 'open') orElse(update, undefined)
+    })
+  }
 }
 
 /**

@@ -71,13 +71,18 @@ export interface Serving<Path extends string> extends Feature {
   >
 }
 
-/** A chunk from the first feature that can read it. */
-export async function readChunkOf(all: readonly Feature[], chunk: Hash): Promise<Uint8Array | undefined> {
-  for (const feature of all) {
-    const bytes = await feature.readChunk?.(chunk).catch(() => undefined)
-    if (bytes !== undefined) return bytes
+/** Reads a chunk from whichever feature has it. The one that had the last chunk comes first: a miss may search a disk. */
+export function chunkReaderOf(all: readonly Feature[]): (chunk: Hash) => Promise<Uint8Array | undefined> {
+  let sources = all.filter((feature) => 'readChunk' in feature)
+  return async (chunk) => {
+    for (const feature of sources) {
+      const bytes = await feature.readChunk?.(chunk).catch(() => undefined)
+      if (bytes === undefined) continue
+      sources = [feature, ...sources.filter((other) => other !== feature)]
+      return bytes
+    }
+    return undefined
   }
-  return undefined
 }
 
 type RoutesIn<List extends readonly unknown[]> = Route &

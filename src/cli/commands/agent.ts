@@ -56,6 +56,8 @@ Logs every state change to stderr. Normally started by systemd.`,
   run: async (invocation) => {
     const { flags, terminal, signal } = invocation
     const { runAgent } = await import('../../agent/main.ts')
+    const { keepReturningMemory } = await import('../../system/return-memory.ts')
+    keepReturningMemory()
     const format = flags.text('log-format') ?? (terminal.stderr.isTTY === true ? 'text' : 'json')
     const k3s = flags.text('k3s')
     const { k3sFile } = await import('../k3s-release.ts')

@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { constants, setPriority } from 'node:os'
 import { join } from 'node:path'
+import { setFlagsFromString } from 'node:v8'
 import { createInstaller } from '../wiring/installer.ts'
 import type { InstallerComponents } from '../ports.ts'
 import type { Release } from '../../core/model/rollout.ts'
@@ -23,6 +24,8 @@ import { writeRelease } from './write-release.ts'
 /** The process that writes images for the agent of this machine. */
 export async function runReleaseWriter(root: string): Promise<void> {
   keepHeapSmall()
+  // Buffers count as growth, and this heap is so small that V8 would mark all of it every few megabytes.
+  setFlagsFromString('--heap-growing-percent=200')
   setPriority(constants.priority.PRIORITY_LOW)
   // Drop the OOM protection inherited from the agent: this work is the cheapest to redo.
   await writeFile('/proc/self/oom_score_adj', '500').catch(() => undefined)

@@ -15,17 +15,26 @@ export const chunkBytesDefault: number = 1_024 * 1_024
 export function checkDigest(file: string, expected: FileDigest): ByteStage {
   return async function* (source) {
     const hash = createHash('sha256')
-    let bytes = 0
-    for await (const chunk of source) {
-      bytes += chunk.byteLength
-      if (bytes > expected.bytes)
-        throw damaged(file, `it is longer than the ${expected.bytes} bytes in the signed manifest`)
+    for await (const chunk of checkLength(file, expected.bytes)(source)) {
       hash.update(chunk)
       yield chunk
     }
-    if (bytes < expected.bytes) throw damaged(file, `it is truncated: ${bytes} of ${expected.bytes} bytes`)
     if (hash.digest('hex') !== expected.sha256)
       throw damaged(file, 'its hash does not match the signed manifest')
+  }
+}
+
+/** The same for their number alone. */
+export function checkLength(file: string, expected: number): ByteStage {
+  return async function* (source) {
+    let bytes = 0
+    for await (const chunk of source) {
+      bytes += chunk.byteLength
+      if (bytes > expected)
+        throw damaged(file, `it is longer than the ${expected} bytes in the signed manifest`)
+      yield chunk
+    }
+    if (bytes < expected) throw damaged(file, `it is truncated: ${bytes} of ${expected} bytes`)
   }
 }
 

@@ -5,12 +5,14 @@ import { closing } from '../../system/disposable.ts'
 import { imageFiles } from '../model/layout.ts'
 import type { VerifySignature } from '../model/manifest.ts'
 import { startsNext } from '../model/slots.ts'
+import type { ImageSource } from '../ports.ts'
 import type { ChunkStore } from '../releases/chunk-store.ts'
 import type { InstalledComponents } from './inspect.ts'
 import { inspectMachine } from './inspect.ts'
-import { openImage } from './open-image.ts'
+import { type OpenImage, openImage } from './open-image.ts'
 import type { PrepareInit } from './prepare-image.ts'
 import { stepsToPrepare } from './prepare-image.ts'
+import { checkLength } from './stages.ts'
 
 /** What `writeRelease` needs to know. */
 export interface WriteReleaseInit extends Omit<PrepareInit, 'force'> {
@@ -40,7 +42,7 @@ export async function writeRelease(
   const total = 2 * files[imageFiles.root].bytes + files[imageFiles.installed].bytes
   let moved = 0
   const { verdict, steps } = await stepsToPrepare(
-    { ...components, image },
+    { ...components, image: withUncheckedRoot(image, source) },
     { ...init, force: false },
     (bytes) => onProgress((moved += bytes) / total),
   )
@@ -49,6 +51,15 @@ export async function writeRelease(
     signal.throwIfAborted()
     await step.run()
   }
+}
+
+/** Each chunk has been checked, and the slot is compared with the manifest when it is read back. A third hash adds nothing. */
+function withUncheckedRoot(image: OpenImage, source: ImageSource): OpenImage {
+  const open: OpenImage['open'] = (file) =>
+    file === imageFiles.root
+      ? checkLength(file, image.manifest.files[file].bytes)(source.open(file))
+      : image.open(file)
+  return { ...image, open }
 }
 
 /** An older image may be here, too, but the loader would not start it. */

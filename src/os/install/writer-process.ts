@@ -20,7 +20,7 @@ type ToWriter =
   | { readonly kind: 'lacking'; readonly id: Hash; readonly reason: string }
 
 type FromWriter =
-  | { readonly kind: 'wanted'; readonly id: Hash }
+  | { readonly kind: 'wanted'; readonly ids: readonly Hash[] }
   | { readonly kind: 'progress'; readonly share: number }
   | { readonly kind: 'done' }
   | {
@@ -56,7 +56,7 @@ export async function writeInChild(
     sendToWriter(child, chunk)
   }
   child.on('message', (message: FromWriter) => {
-    if (message.kind === 'wanted') void answer(message.id)
+    if (message.kind === 'wanted') for (const id of message.ids) void answer(id)
     else if (message.kind === 'progress') onProgress(message.share)
     else end = message
   })
@@ -82,7 +82,7 @@ export async function serveWriter(
   write: (release: Release, work: PrepareWork) => Promise<void>,
 ): Promise<void> {
   if (agent.send === undefined) throw usage('this command is only run by the agent')
-  const sendToAgent = (message: FromWriter): void => void agent.send?.(message)
+  const sendToAgent = (message: FromWriter): void => void (agent.connected && agent.send?.(message))
   const wanted = new Map<Hash, PromiseWithResolvers<Uint8Array>>()
   agent.once('disconnect', () => agent.exit(1))
   const begun = Promise.withResolvers<Release>()
@@ -93,9 +93,11 @@ export async function serveWriter(
     if (message.kind === 'chunk') want?.resolve(message.bytes)
     else want?.reject(new Error(message.reason))
   })
+  const unsent: Hash[] = []
   const fetch = (id: Hash): Promise<Uint8Array> => {
     const want = wanted.get(id) ?? Promise.withResolvers<Uint8Array>()
-    if (!wanted.has(id)) sendToAgent({ kind: 'wanted', id })
+    if (!wanted.has(id) && unsent.push(id) === 1)
+      setImmediate(() => sendToAgent({ kind: 'wanted', ids: unsent.splice(0) }))
     wanted.set(id, want)
     return want.promise
   }

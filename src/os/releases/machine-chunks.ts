@@ -43,7 +43,7 @@ class MachineChunks implements ChunkStore {
       new MusterError('ERR_IMAGE_SOURCE', { source: name, detail })
     const stream = (file: ChunkFile, part?: DiskRegion): AsyncIterable<Uint8Array> => {
       const readOwn = this.#written.reader()
-      // `fetch` has checked the chunk, and `openImage` checks these files against the signed manifest.
+      // `fetch` has checked the chunk, and the writer checks these files against the signed manifest.
       const get = async (id: Hash): Promise<Uint8Array> =>
         isWritten(file.name) ? ((await readOwn(id)) ?? work.fetch(id)) : this.#get(id, work)
       return pipe(

@@ -268,6 +268,25 @@ it.each([
   expect(machine.power.operations).toBe(0)
 })
 
+it.each([
+  [
+    'other bytes',
+    (bytes: Uint8Array) => bytes.map((byte, at) => (at === 9 ? ~byte : byte)),
+    'its hash does not match',
+  ],
+  ['more bytes', (bytes: Uint8Array) => Buffer.concat([bytes, bytes]), 'it is longer'],
+])('a root with %s than its manifest names never becomes ready', async (_, spoil, cause) => {
+  const source = sourceOf(two)
+  async function* open(file: string) {
+    for await (const bytes of source.open(file)) yield file === 'root.img' ? spoil(bytes) : bytes
+  }
+  const part = partOf(new MemoryMachine(await goodOne()), bootOf(one, 'a'), {
+    chunks: { open: async () => ({ ...source, open }) },
+  })
+  await expect(part.prepare(releaseOf(two), work)).rejects.toThrow(cause)
+  expect(await part.look(releaseOf(two))).toMatchObject({ state: 'getting' })
+})
+
 it('an older image that is still here is not taken for one that lies ready', async () => {
   const { starts } = await settled(await goodOne(), true)
   const [content, boot] = await powered(starts.at(-1)!)

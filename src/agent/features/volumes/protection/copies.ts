@@ -1,3 +1,4 @@
+import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { VolumeCheck } from '../../../../api/volume-resources.ts'
 import type { Hash, NodeId } from '../../../../core/model/ids.ts'
@@ -7,6 +8,8 @@ import {
   type OffsiteTarget,
   type S3Credentials,
 } from '../../../../core/model/volumes.ts'
+import { fileChunkBytes } from '../../../../system/chunk-index.ts'
+import { isRange, parseRange, rangesOf } from '../../../../system/file-ranges.ts'
 import { indexFile, ServedFiles } from '../../../../system/served-files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { ChunkFetcher } from '../../../chunk-fetcher.ts'
@@ -26,6 +29,8 @@ const patienceMs = 30_000
 const offersMax = 128
 /** Several files travel at once. Chunks that wait long outlive V8's young generation, and are freed late. */
 const chunksAhead = 3
+/** The largest pack that restic can write. */
+const fileBytesMax = 2 ** 32
 
 /** Brings repositories to other nodes and off-site, and fetches them from there. */
 export class Copies {
@@ -44,28 +49,34 @@ export class Copies {
     return this.#served.readChunk(chunk)
   }
 
-  async offer(id: string, name: string): Promise<Hash> {
+  async offer(id: string, name: string, takesRanges = false): Promise<Hash> {
     const path = join(this.#parts.store.path, id, name)
-    const index = await indexFile(path)
+    const offered = takesRanges
+      ? this.#served.addRanges(path, (await stat(path)).size)
+      : this.#served.add(path, await indexFile(path))
     this.#offered.delete(path)
     for (const old of [...this.#offered.add(path)].slice(0, -offersMax)) {
       this.#offered.delete(old)
       this.#served.remove(old)
     }
-    return this.#served.add(path, index)
+    return offered
   }
 
-  /** The files of a repository on a node. */
+  /** The files of a repository on a node. The caller checks their hashes. */
   sourceAt(node: NodeId, id: string, work: Work): FileSource {
-    const { peers, self } = this.#parts
+    const { peers, self, chunks, time } = this.#parts
     const origin = node === self ? (chunk: Hash) => this.readChunk(chunk) : undefined
-    const fetcher = new ChunkFetcher({ ...this.#parts, sources: () => [node], origin, chunksAhead }, 'stored')
+    const fetch: typeof chunks.fetch = (from, chunk, signal) =>
+      chunks.fetch(from, chunk, signal, isRange(chunk))
+    const fetcher = new ChunkFetcher(
+      { chunks: { fetch }, time, sources: () => [node], origin, chunksAhead },
+      'stored',
+    )
     return async function* (name) {
-      yield* fetcher.file(
-        await peers.ask(node, 'offer', { id, name }, work, patienceMs),
-        work.signal,
-        (detail) => new Error(detail),
-      )
+      const file = await peers.ask(node, 'offer', { id, name, takesRanges: true }, work, patienceMs)
+      if (!isRange(file)) return yield* fetcher.file(file, work.signal, (detail) => new Error(detail))
+      if (parseRange(file).number * fileChunkBytes > fileBytesMax) throw new Error('it is too large')
+      yield* fetcher.stream(rangesOf(file), work.signal, () => new Error('no reachable node has it'))
     }
   }
 

@@ -14,6 +14,7 @@ import type {
 import { volumeDefaults } from '../../../../config/backup.ts'
 import { policyOf } from '../../../../core/backups/volume-policy.ts'
 import type { Hash, NodeId } from '../../../../core/model/ids.ts'
+import { Memo } from '../../../../core/model/memo.ts'
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
 import { listed } from '../../../../core/status/phrases.ts'
 import { usage } from '../../../../errors/index.ts'
@@ -100,6 +101,7 @@ export class Protection {
   readonly controllers: readonly Controller[]
   readonly #parts: Parts
   readonly #copies: Copies
+  readonly #presented = new Memo<readonly VolumeItem[]>()
   readonly #surveyor: Surveyor
   readonly #schedule: Schedule
   readonly #holdings: Holdings
@@ -119,7 +121,7 @@ export class Protection {
       ...localSteps(parts, taker, copies),
       report: () => this.#report(),
       catalog: async ({ id }) => store.find(id)?.catalog?.signed ?? '',
-      offer: ({ id, name }) => copies.offer(id, name),
+      offer: ({ id, name, takesRanges }) => copies.offer(id, name, takesRanges),
       hold: async (body, work, from) => {
         const catalog = requireCatalog(body.catalog, parts.crypto)
         if (catalog.owner !== from) throw failure('only its owner may change a repository')
@@ -189,9 +191,14 @@ export class Protection {
     const { inventory, time } = this.#parts
     const survey = this.#surveyor.last
     const { isAlone } = this
-    return survey
-      ? presentVolumes(items, { survey, volumes: inventory.known ?? [], now: time.wallMs() / 1_000, isAlone })
-      : items
+    if (survey === undefined) return items
+    const now = time.wallMs() / 1_000
+    // The status asks every second, and the work grows with the backups of all volumes.
+    return this.#presented.of(
+      0,
+      [survey, inventory.known, isAlone, JSON.stringify(items), Math.floor(now / 60)],
+      () => presentVolumes(items, { survey, volumes: inventory.known ?? [], now, isAlone }),
+    )
   }
 
   /** Only a server can read the journal. */

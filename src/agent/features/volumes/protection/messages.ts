@@ -46,7 +46,8 @@ export interface Messages {
   report: [null, Report]
   catalog: [{ id: string }, string]
   /** The id under which the chunk exchange serves a file. */
-  offer: [{ id: string; name: string }, string]
+  /** Before level 5, a node ignores `takesRanges`, and returns the hash of an index. */
+  offer: [{ id: string; name: string; takesRanges?: boolean | undefined }, string]
   hold: [{ catalog: string }, null]
   backUp: [{ volumes: readonly string[] }, readonly Taken[]]
   verify: [{ volume: string; credentials?: VolumeIntent['credentials'] }, readonly VolumeCheck[]]
@@ -161,7 +162,10 @@ export const schemas: {
 } = {
   report: [none, report],
   catalog: [z.object({ id }), text],
-  offer: [z.object({ id, name: text.regex(repositoryFile) }), text.regex(/^[0-9a-f]{64}$/)],
+  offer: [
+    z.object({ id, name: text.regex(repositoryFile), takesRanges: z.boolean().optional() }),
+    text.regex(/^[0-9a-f]{64}$/),
+  ],
   hold: [z.object({ catalog: text }), none],
   backUp: [z.object({ volumes: z.array(text) }), z.array(taken)],
   verify: [

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
-import { mkdir, open, readFile, rm, stat } from 'node:fs/promises'
+import { mkdir, open, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { z } from 'zod'
 import { repositoryFile } from '../../../../core/backups/volume-choice.ts'
@@ -9,14 +9,7 @@ import type { Crypto } from '../../../../core/model/crypto.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
 import { parseJson } from '../../../../core/model/json.ts'
 import { ahead } from '../../../../system/ahead.ts'
-import {
-  namesIn,
-  readIfThere,
-  replaceFile,
-  syncPath,
-  unlessMissing,
-  writeDurably,
-} from '../../../../system/files.ts'
+import { readIfThere, replaceFile, syncPath, unlessMissing, writeDurably } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { failure, type Fault, faultOf } from '../work.ts'
 import {
@@ -64,6 +57,8 @@ export class Repository {
   catalog: Catalog | undefined
   notes: Notes = {}
   bytes = 0
+  /** Of the files that have their final names. Only damage changes those, and `fill` looks for that. */
+  #sizes = new Map<string, number>()
 
   constructor(path: string) {
     this.path = path
@@ -88,13 +83,24 @@ export class Repository {
   /** The files on the disk, with those that a killed restic has left. It updates `bytes`. */
   async present(): Promise<readonly RepositoryFile[]> {
     const found: RepositoryFile[] = []
-    const visit = async (name: string): Promise<void> => {
+    const visit = async (folder: string): Promise<void> => {
+      const entries = (await unlessMissing(readdir(join(this.path, folder), { withFileTypes: true }))) ?? []
+      const unknown: Promise<void>[] = []
+      for (const entry of entries) {
+        const name = `${folder}/${entry.name}`
+        const bytes = this.#sizes.get(name)
+        if (bytes !== undefined) found.push([name, bytes])
+        else unknown.push(entry.isDirectory() ? visit(name) : measure(name))
+      }
+      await Promise.all(unknown)
+    }
+    const measure = async (name: string): Promise<void> => {
       const status = await unlessMissing(stat(join(this.path, name)))
-      if (status?.isDirectory())
-        await Promise.all((await namesIn(join(this.path, name))).map((entry) => visit(`${name}/${entry}`)))
+      if (status?.isDirectory()) await visit(name)
       else if (status) found.push([name, status.size])
     }
-    for (const layer of layers) await visit(layer)
+    for (const layer of layers) await measure(layer)
+    this.#sizes = new Map(found.filter(([name]) => repositoryFile.test(name)))
     this.bytes = bytesOf(found)
     return found
   }
@@ -151,13 +157,15 @@ export class Repository {
     },
   ): Promise<void> {
     await rm(join(this.path, 'incoming'), { recursive: true, force: true })
-    const sizes = new Map(await this.present())
     if (!(await this.isIntact(catalog.list[0], catalog))) {
       await reserve(catalog.list[1])
       await this.#fetch(catalog.list, catalog, sources, signal)
     }
     const missing: RepositoryFile[] = []
-    for (const [name, bytes] of (await this.listed(catalog)).slice(0, -1)) {
+    const listed = (await this.listed(catalog)).slice(0, -1)
+    for (const [name] of listed) this.#sizes.delete(name)
+    const sizes = new Map(await this.present())
+    for (const [name, bytes] of listed) {
       signal.throwIfAborted()
       if (sizes.get(name) !== bytes || (isThorough && !(await this.isIntact(name, catalog))))
         missing.push([name, bytes])
@@ -250,6 +258,7 @@ export class Repository {
       try {
         await replaceFile(path, () => write(source), temporary)
         this.bytes += bytes
+        this.#sizes.delete(name)
         return await syncPath(dirname(path))
       } catch (error) {
         signal.throwIfAborted()

@@ -125,11 +125,12 @@ export function backupsOf(copies: readonly Copy[]): readonly VolumeBackup[] {
   const found = new Map<string, VolumeBackup>()
   for (const { catalog, place, isDamaged, offsite = {} } of copies) {
     const all = backupsIn(catalog)
+    const lastSent = Object.entries(offsite).map(
+      ([kind, sentAt]) => [kind, all.findIndex(({ takenAt }) => takenAt === sentAt)] as const,
+    )
     for (const [at, snapshot] of all.entries()) {
       const key = catalog.id + snapshot.id
-      const outside = Object.keys(offsite).filter(
-        (kind) => at <= all.findIndex(({ takenAt }) => takenAt === offsite[kind]),
-      )
+      const outside = lastSent.flatMap(([kind, last]) => (at <= last ? kind : []))
       const places = [
         ...new Set([...(found.get(key)?.places ?? []), isDamaged ? `${place} (damaged)` : place, ...outside]),
       ].toSorted()
