@@ -1,9 +1,10 @@
 // Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|site|address|alerts|fleet|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|image-first|iso|arm64|arm64-first|machines|large]
+//   npm run bench -- [--only start|core|simulator|formation|leader|idle|rest|scale|uplink|site|address|alerts|fleet|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|image-first|iso|arm64|arm64-first|machines|large]
 //                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
 // Measured only on request, as root: `site`, `address`, `alerts`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`), `application`, `app-transfer` and `app-apply`, which alone use `--k3s`; `image`,
 // `image-first`, `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
 // wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
+// `rest` and `scale`, which also take `--k3s`; `uplink`, which needs docker-registry and socat;
 // `fleet`, which needs rclone; `registry`, which needs docker-registry and skopeo; `reflinks` (of `--gigabytes`), which needs xfsprogs.
 // `--wireguard-go` names a newer one. `formation` needs curl.
 // The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
@@ -22,7 +23,7 @@ import { ClusterFigures } from './bench/cluster.ts'
 import type { ClusterPart } from './bench/cluster.ts'
 import { measureCore } from './bench/core.ts'
 import type { Figure } from './bench/figures.ts'
-import { formatFigures } from './bench/figures.ts'
+import { formatFigures, overRuns } from './bench/figures.ts'
 import { measureFleet } from './bench/fleet.ts'
 import { measureImage, measureRebuild } from './bench/image.ts'
 import { measureIso } from './bench/iso.ts'
@@ -35,18 +36,23 @@ import { measureChunks } from './bench/chunks.ts'
 import { measureRecovery } from './bench/recovery.ts'
 import { measureRegistry } from './bench/registry.ts'
 import { measureRelease } from './bench/release.ts'
+import { measureRest, measureScale } from './bench/rest.ts'
 import { measureRestarts } from './bench/restarts.ts'
 import { measureRollOut } from './bench/roll-out.ts'
 import { measureSimulator } from './bench/simulator.ts'
 import { measureSite } from './bench/site.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
 import { measureReflinks } from './bench/reflinks.ts'
+import { measureUplink } from './bench/uplink.ts'
 import { measureVolumes } from './bench/volumes.ts'
 import { type Release, releasedProgram, releasedSource } from '../test/lab/support/release.ts'
 
 const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as const
 const measurements = [
   ...always,
+  'rest',
+  'scale',
+  'uplink',
   'address',
   'site',
   'alerts',
@@ -79,8 +85,8 @@ const measurements = [
 const { values: flags } = parseArgs({
   options: {
     only: { type: 'string', multiple: true, default: [...always] },
-    runs: { type: 'string', default: '5' },
-    idle: { type: 'string', default: '300' },
+    runs: { type: 'string', default: '3' },
+    idle: { type: 'string', default: '240' },
     k3s: { type: 'string' },
     nodes: { type: 'string', default: '60' },
     gigabytes: { type: 'string', multiple: true, default: ['1', '10'] },
@@ -106,6 +112,10 @@ if (isWanted('start')) await measureStart()
 if (isWanted('core')) figures.push(...measureCore(runs, [100]), ...measureCore(1, [1_000]).slice(-1))
 if (isWanted('simulator')) figures.push(...measureSimulator(runs))
 await measureClusters()
+const atRest = { runs, seconds: idleSeconds, k3s: flags.k3s }
+if (isWanted('rest')) figures.push(...(await measureRest(atRest, released('0.4.0'))))
+if (isWanted('scale')) figures.push(...(await measureScale(atRest)))
+if (isWanted('uplink')) figures.push(...(await measureUplink(runs, bundle, flags.k3s)))
 if (isWanted('address')) figures.push(...(await measureAddress(runs, bundle)))
 if (isWanted('site')) figures.push(...(await measureSite(runs, bundle, idleSeconds)))
 if (isWanted('alerts')) figures.push(...(await measureAlerts(runs, bundle)))
@@ -117,7 +127,7 @@ if (isWanted('nat')) figures.push(...(await measureNat(runs, bundle)))
 if (isWanted('netboot')) figures.push(...(await measureNetboot(runs, bundle)))
 if (isWanted('chunks'))
   figures.push(...(await measureChunks(runs, 'lan')), ...(await measureChunks(runs, 'slow')))
-if (isWanted('release')) figures.push(...(await measureRelease(bundle, 2, 1_024)))
+if (isWanted('release')) figures.push(...(await overRuns(runs, () => measureRelease(bundle, 2, 1_024))))
 if (isWanted('large-release')) figures.push(...(await measureRelease(bundle, 5, 2_048)))
 if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
 if (isWanted('backups'))
@@ -126,7 +136,8 @@ if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, f
 if (isWanted('reflinks'))
   for (const size of flags.gigabytes) figures.push(...(await measureReflinks(Number(size))))
 if (isWanted('volumes'))
-  for (const size of flags.gigabytes) figures.push(...(await measureVolumes(Number(size), flags.k3s)))
+  for (const size of flags.gigabytes)
+    figures.push(...(await overRuns(runs, () => measureVolumes(Number(size), flags.k3s))))
 if (isWanted('application')) figures.push(...(await measureApplication(runs, flags.k3s)))
 if (isWanted('app-transfer')) figures.push(...(await measureAppTransfer(flags.k3s)))
 if (isWanted('app-apply')) figures.push(...(await measureAppApply(runs, flags.k3s)))
@@ -164,7 +175,7 @@ async function measureClusters(): Promise<void> {
     await clusters.measure(`bench-${run}`, bundle, parts, idleSeconds)
     if (isWanted('formation')) await clusters.measureScript(`bench-script-${run}`)
   }
-  if (isWanted('idle')) await clusters.measureRelease('bench-released', released(), idleSeconds)
+  if (isWanted('idle')) await clusters.measureRelease('bench-released', released('0.4.0'), idleSeconds)
   figures.push(...clusters.figures(idleSeconds))
 }
 

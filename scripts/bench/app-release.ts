@@ -6,20 +6,11 @@ import { parseObjects } from '../../src/apps/objects.ts'
 import { address4Of } from '../../src/lab/addresses.ts'
 import { agentPid } from '../../src/lab/hosts.ts'
 import type { Lab } from '../../src/lab/lab.ts'
-import { labHome } from '../../src/lab/state.ts'
 import { headOf, paddingOf, tarEnd } from '../../src/system/tar.ts'
-import {
-  createFolder,
-  createHelloSite,
-  ctrImages,
-  folderOf,
-  succeed,
-  write,
-} from '../../test/lab/application/hello.ts'
-import { settled } from '../../test/lab/support/disasters.ts'
+import { ctrImages, folderOf, succeed, write } from '../../test/lab/application/hello.ts'
 import { configOf, ownArchitecture, tarOf, webServer } from '../../test/support/container-image.ts'
-import { reapAfterThisProcess } from '../../test/support/reaper.ts'
 import type { Figure } from './figures.ts'
+import { onSite } from './hello-site.ts'
 
 const programs = ['app build', 'app apply', 'the agent'] as const
 const printPeak =
@@ -51,27 +42,6 @@ function writeImage(directory: string, name: string, seeds: readonly number[]): 
 
 function seedsFrom(first: number, length: number): number[] {
   return Array.from({ length }, (_, at) => first + at)
-}
-
-async function onSite<T>(
-  nodes: number,
-  k3s: string | undefined,
-  measure: (lab: Lab) => Promise<T>,
-): Promise<T> {
-  const dismiss = reapAfterThisProcess(labHome.directoryOf('bench-app'))
-  const lab = await createHelloSite('bench-app', nodes, k3s)
-  try {
-    await settled(
-      lab,
-      lab.hosts.map(({ name }) => name),
-      nodes,
-    )
-    createFolder(lab)
-    return await measure(lab)
-  } finally {
-    await lab.down()
-    dismiss()
-  }
 }
 
 /** In MB, from the text of `/proc/PID/status`. */
@@ -106,7 +76,7 @@ async function deliver(
 
 /** What a small change sends to a site of one node, and the memory that a small and a large release take. */
 export async function measureAppTransfer(k3s?: string): Promise<readonly Figure[]> {
-  const { first, changed, large } = await onSite(1, k3s, async (lab) => ({
+  const { first, changed, large } = await onSite({ nodes: 1, k3s }, async (lab) => ({
     first: await deliver(lab, seedsFrom(0, 500)),
     // It also shifts everything behind it.
     changed: await deliver(lab, seedsFrom(0, 500).toSpliced(200, 4, ...seedsFrom(1_000, 5))),
@@ -129,7 +99,7 @@ export async function measureAppTransfer(k3s?: string): Promise<readonly Figure[
 /** `app apply` of a new image of 500 MB on three nodes, against copying it to each, importing it and running Helm. */
 export async function measureAppApply(runs: number, k3s?: string): Promise<readonly Figure[]> {
   const [own, byHand]: [number[], number[]] = [[], []]
-  await onSite(3, k3s, async (lab) => {
+  await onSite({ nodes: 3, k3s }, async (lab) => {
     await lab.spawn('h1', ['busybox', 'httpd', '-f', '-p', '8099', '-h', folderOf(lab)])
     for (let run = 1; run <= runs; run++) {
       own.push(await withMuster(lab, 2 * run))
@@ -142,7 +112,7 @@ export async function measureAppApply(runs: number, k3s?: string): Promise<reado
     {
       what: 'app apply against by hand',
       unit: '×',
-      goal: { of: 'p50', most: 1.5 },
+      goal: { of: 'p50', most: 1.2 },
       values: own.map((each, at) => each / byHand[at]!),
     },
   ]

@@ -3,22 +3,16 @@ import { createWriteStream } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
 import { createNetwork } from '../../src/adapters/libp2p/index.ts'
 import { ChunkFetcher } from '../../src/agent/chunk-fetcher.ts'
 import { indexFile, ServedFiles } from '../../src/system/served-files.ts'
+import { settleHeap } from '../../src/system/small-heap.ts'
 import { realTime } from '../../src/system/time.ts'
 import { secretNamed } from '../../src/testing/network-suite.ts'
 import { keysOf } from '../../test/adapters/libp2p/keys.ts'
 
 // As in `muster agent`.
-for (const flag of [
-  'semi-space-growth-factor=1',
-  'optimize-for-size',
-  'heap-growing-percent=15',
-  'no-parallel-scavenge',
-])
-  setFlagsFromString(`--${flag}`)
+settleHeap()
 const quiet = { debug: () => undefined, info: () => undefined, warn: () => undefined }
 const index = Number(process.argv[2])
 const networks = await Promise.all(

@@ -111,9 +111,9 @@ export class ClusterFigures {
       },
       ...compared(
         { what: "PSS of each host's agent and forwarder after that", unit: 'MB', values: this.#memory },
-        "0.3.0's agent",
+        '0.4.0',
         this.#releasedMemory,
-        1,
+        0.85,
       ),
     ]
     return all.filter(({ values }) => values.length > 0)

@@ -66,3 +66,16 @@ export function compared(own: Figure, peer: string, values: readonly number[], m
     { what: '  ratio', unit: '×', goal: { of: 'p50', most }, values: [ratio] },
   ]
 }
+
+/** The results of several runs, one after another. */
+export async function repeated<T>(runs: number, measure: () => Promise<T>): Promise<T[]> {
+  const results: T[] = []
+  while (results.length < runs) results.push(await measure())
+  return results
+}
+
+/** Repeats a measurement that has one value for each figure. */
+export async function overRuns(runs: number, measure: () => Promise<readonly Figure[]>): Promise<Figure[]> {
+  const all = await repeated(runs, measure)
+  return all[0]!.map((figure, at) => ({ ...figure, values: all.flatMap((run) => run[at]!.values) }))
+}

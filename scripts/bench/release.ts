@@ -19,6 +19,7 @@ import { etcdStatus } from '../../test/lab/support/etcd.ts'
 import { reapAfterThisProcess } from '../../test/support/reaper.ts'
 import type { Figure } from './figures.ts'
 import { p99Of, scpCommands } from './scp.ts'
+import { usageDuring } from './usage.ts'
 
 const mebibyte = 2 ** 20
 
@@ -41,7 +42,7 @@ export async function measureRelease(
     await Promise.all(lab.hosts.map((host) => lab.start(host.name)))
     const formed = await lab.await('ready', { timeoutMs: 300_000 })
     if (!formed.reached) throw new Error(`the site is not ready: ${formed.failure}`)
-    const [term, atRest] = [await termOf(lab), largestMB(lab, 'agent')]
+    const [term, atStart] = [await termOf(lab), largestMB(lab, 'agent')]
     const { assignment } = await callRoute(lab.socket('h2'), 'GET /v1/status', undefined)
     // The closed window keeps the nodes from rebooting.
     const window = [4, 5].map((hours) => `${(new Date().getHours() + hours) % 24}:00`).join('-')
@@ -58,36 +59,40 @@ export async function measureRelease(
     const speedSince = (at: number): number => (sizeMiB * mebibyte) / 1_000 / (performance.now() - at)
     const startedAt = performance.now()
     const ping = await lab.spawn('h1', ['ping', '-i', '0.02', assignment!.address4])
-    const memory = await memoryUntilReady(lab)
+    const sampling = memoryUntilReady(lab)
+    const [memory, { muster }] = await Promise.all([sampling, usageDuring(lab, () => sampling)])
     const speed = speedSince(startedAt)
     await ping.stop()
     const elections = (await termOf(lab)) - term
 
     const scp = scpCommands(directory.path)
     await lab.spawn('h1', scp.serve)
-    const copy = scp.copy(`${address4Of(1)}:${after}/root.img`, join(directory.path, 'copy'))
+    const copy = join(directory.path, 'copy')
     await sleep(1_000)
     const copiedAt = performance.now()
-    const { code, stderr } = await lab.exec('h2', copy, '', { timeoutMs: 600_000 })
-    if (code !== 0) throw new Error(`scp failed: ${stderr}`)
-    const scpSpeed = speedSince(copiedAt)
-    const peaks = (of: 'agent' | 'writer'): Figure[] =>
-      [memory.slice(0, memory.length / 2), memory.slice(memory.length / 2)].map((half, index) => ({
-        what: `  largest ${of}, ${index === 0 ? 'first' : 'second'} half`,
-        unit: 'MB',
-        values: [Math.max(...half.map((sample) => sample[of]))],
-      }))
+    const speedAfter = async (command: readonly string[]): Promise<number> => {
+      const { code, stderr } = await lab.exec('h2', command, '', { timeoutMs: 600_000 })
+      if (code !== 0) throw new Error(`${command.join(' ')} failed: ${stderr}`)
+      return speedSince(copiedAt)
+    }
+    const plainSpeed = await speedAfter(scp.copy(`${address4Of(1)}:${after}/root.img`, copy, false))
+    const scpSpeed = await speedAfter(['sh', '-c', 'sync "$0" && sha256sum "$0"', copy])
+    // A new agent has not shrunk yet.
+    await sleep(45_000)
+    const atRest = Math.min(atStart, largestMB(lab, 'agent'))
+    const peak = (of: 'agent' | 'writer'): number => Math.max(...memory.map((sample) => sample[of]))
     return [
       {
         what: `a release of ${sizeMiB} MiB, until ${nodes} nodes have verified it`,
         unit: 'MB/s',
         values: [speed],
       },
-      { what: '  scp to one node', unit: 'MB/s', values: [scpSpeed] },
+      { what: '  scp to one node', unit: 'MB/s', values: [plainSpeed] },
+      { what: '  scp, sync and sha256sum', unit: 'MB/s', values: [scpSpeed] },
       {
-        what: '  against scp, for each copy',
+        what: '  against that, for each copy',
         unit: 'x',
-        goal: { of: 'p50', least: 0.5 },
+        goal: { of: 'p50', least: 0.7 },
         values: [((nodes - 1) * speed) / scpSpeed],
       },
       {
@@ -96,10 +101,15 @@ export async function measureRelease(
         goal: { of: 'p50', most: 10 },
         values: [p99Of(ping.output())],
       },
+      { what: '  processor time of all nodes', unit: 's', values: [muster.cpuSeconds] },
       { what: '  etcd elections', unit: '', goal: { of: 'max', most: 0 }, values: [elections] },
-      { what: '  largest agent before', unit: 'MB', values: [atRest] },
-      ...peaks('agent'),
-      ...peaks('writer'),
+      {
+        what: '  more memory of an agent',
+        unit: 'MB',
+        goal: { of: 'p50', most: 40 },
+        values: [peak('agent') - atRest],
+      },
+      { what: '  memory of the image writer', unit: 'MB', values: [peak('writer')] },
     ]
   } finally {
     await lab.down()
@@ -117,14 +127,14 @@ async function memoryUntilReady(lab: Lab): Promise<readonly { agent: number; wri
   throw new Error('the release has not reached every node')
 }
 
-/** Resident memory of the largest process that runs this command of muster. */
+/** Memory of the largest process that runs this command of muster, without Node's binary, which they all share. */
 function largestMB(lab: Lab, command: string): number {
   const sizes = lab.hosts
     .flatMap(({ init }) => descendantsOf(init.pid))
     .map((pid) => {
       const read = (file: string): string => orElse(() => readFileSync(`/proc/${pid}/${file}`, 'utf8'), '')
       return read('cmdline').includes(`\0${command}\0--root`)
-        ? Number(/VmRSS:\s*(\d+)/.exec(read('status'))?.[1] ?? 0)
+        ? Number(/RssAnon:\s*(\d+)/.exec(read('status'))?.[1] ?? 0)
         : 0
     })
   return (Math.max(...sizes) * 1_024) / 1e6

@@ -5,7 +5,7 @@ import { run } from './tunnels.ts'
 /** Commands for a host that serves files with OpenSSH's defaults, and for one that copies a file to its disk. */
 export function scpCommands(directory: string): {
   readonly serve: readonly string[]
-  copy(from: string, to: string): readonly string[]
+  copy(from: string, to: string, isSynced?: boolean): readonly string[]
 } {
   const key = join(directory, 'ssh-key')
   run('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', key)
@@ -20,7 +20,14 @@ export function scpCommands(directory: string): {
     'scp -qB -F none -oStrictHostKeyChecking=no -oUserKnownHostsFile=/dev/null -oConnectionAttempts=5'
   return {
     serve: ['/usr/sbin/sshd', '-D', '-f', '/dev/null', '-h', key, ...server.map((option) => `-o${option}`)],
-    copy: (from, to) => ['sh', '-c', `${client} -i "$0" "$1" "$2" && sync "$2"`, key, from, to],
+    copy: (from, to, isSynced = true) => [
+      'sh',
+      '-c',
+      `${client} -i "$0" "$1" "$2"${isSynced ? ' && sync "$2"' : ''}`,
+      key,
+      from,
+      to,
+    ],
   }
 }
 

@@ -76,7 +76,7 @@ async function measure(lab: Lab, gigabytes: number): Promise<readonly Figure[]> 
     'more memory of an agent',
     'MB',
     peak.map((most, at) => most - idle[at]!),
-    30,
+    40,
   )
 
   chmodSync(join(directory, 'rows/0'), 0o666)

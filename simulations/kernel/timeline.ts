@@ -14,6 +14,15 @@ export class Timeline {
     return this.#count
   }
 
+  get pending(): number {
+    return this.#jobs.length - this.#free.length
+  }
+
+  /** Lets time pass without running any job. Those that were due meanwhile run late. */
+  skip(ms: number): void {
+    this.now += ms
+  }
+
   /** Runs a job at this time. If it has passed, the job runs now, after those that are already planned for now. */
   at(time: number, job: () => void): void {
     const slot = this.#free.pop() ?? this.#jobs.length
@@ -36,7 +45,7 @@ export class Timeline {
     const job = this.#jobs[slot] as () => void
     this.#jobs[slot] = undefined
     this.#free.push(slot)
-    this.now = time
+    this.now = Math.max(this.now, time)
     this.#count += 1
     job()
     return true

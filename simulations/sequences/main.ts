@@ -12,6 +12,7 @@ const usage = `Usage: npm run sequences -- [--workers N] WHAT
   --pairs                             every ordered pair of commands
   --cases                             the sequences that once went wrong
   --mutants [--only NAME]             takes fixes out, and expects failures
+  --days N                            a soak: daily releases, hourly backups and monthly upgrades
   --seed S | --tour N | --case NAME   one sequence, with all output and logs
 
 With --shop, seeds and pairs have the commands for volumes and applications, and a pod that writes to volumes.
@@ -30,7 +31,16 @@ function readFlags() {
   const many = { seeds: text, 'seed-start': text, pairs: flag, cases: flag, mutants: flag, only: text }
   try {
     return parseArgs({
-      options: { ...many, seed: text, tour: text, case: text, workers: text, shop: flag, overlaps: flag },
+      options: {
+        ...many,
+        days: text,
+        seed: text,
+        tour: text,
+        case: text,
+        workers: text,
+        shop: flag,
+        overlaps: flag,
+      },
     }).values
   } catch {
     return refuse()
@@ -48,6 +58,17 @@ function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
   if (flags.seeds !== undefined)
     return Array.from({ length: positive(flags.seeds) }, (_, at) => draw(start + at))
   if (flags.seed !== undefined) return [draw(positive(flags.seed))]
+  if (flags.days !== undefined)
+    return [
+      {
+        name: `--days ${flags.days}`,
+        seed: 1,
+        nodes: 3,
+        hasShop: true,
+        steps: [],
+        days: positive(flags.days),
+      },
+    ]
   if (flags.pairs === true) return pairs()
   if (flags.cases === true) return cases
   const names = [`--case ${flags.case}`, `--tour ${flags.tour}`]

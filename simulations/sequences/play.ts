@@ -13,6 +13,7 @@ import { inVirtualTime, sleep } from './sandbox/time.ts'
 import type { Result, Sequence } from './sequence.ts'
 import { Shop } from './site/shop.ts'
 import type { Site } from './site/site.ts'
+import { playDays } from './soak/years.ts'
 
 async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
   const { site } = owner
@@ -22,6 +23,7 @@ async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
   // What it throws is an uncaught exception, which ends the sequence.
   void site.shop?.run(owner.nodes.find(({ isServer }) => isServer)!)
   if (site.shop) await sleep(45_000)
+  if (sequence.days) await playDays(owner, sequence.days)
   for (const step of sequence.steps) {
     // Each step has other objects, so that a restore of the wrong data shows.
     const server = await owner.until(

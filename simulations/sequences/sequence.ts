@@ -45,6 +45,8 @@ export interface Sequence {
   readonly steps: readonly Step[]
   /** Instead of steps. */
   readonly overlap?: Overlap
+  /** Instead of steps: so many days of routine. */
+  readonly days?: number
 }
 
 export interface Result {

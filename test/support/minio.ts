@@ -13,15 +13,17 @@ export interface TestBucket extends AsyncDisposable {
   readonly environment: Readonly<Record<string, string>>
 }
 
+export const bucketLogin = {
+  bucket: 'fleet',
+  access_key_id: 'bucket-user',
+  secret_access_key: 'bucket-secret',
+} as const
+
 /** Starts MinIO with one empty bucket. @param enter words before its command, to start it in a network namespace */
 export async function startMinio(host: string, enter: readonly string[] = []): Promise<TestBucket> {
   const home = mkdtempSync(join(tmpdir(), 'muster-minio-'))
-  const [endpoint, bucket, accessKeyId, secretAccessKey] = [
-    `http://${host}`,
-    'fleet',
-    'bucket-user',
-    'bucket-secret',
-  ]
+  const endpoint = `http://${host}`
+  const { bucket, access_key_id: accessKeyId, secret_access_key: secretAccessKey } = bucketLogin
   mkdirSync(join(home, 'data', bucket), { recursive: true })
   const env = {
     PATH: process.env['PATH'],
@@ -49,7 +51,7 @@ export async function startMinio(host: string, enter: readonly string[] = []): P
   })
   return {
     target: { endpoint, bucket, region: 'us-east-1', prefix: '', accessKeyId, secretAccessKey },
-    block: { endpoint, bucket, access_key_id: accessKeyId, secret_access_key: secretAccessKey },
+    block: { endpoint, ...bucketLogin },
     environment: { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey },
     async [Symbol.asyncDispose]() {
       child.kill('SIGKILL')

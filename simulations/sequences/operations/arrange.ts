@@ -7,11 +7,11 @@ import type { Machine } from '../site/machine.ts'
 
 // What several operations need before their command.
 
-export function siteFile(token: string, { voucher = '' } = {}): string {
+export function siteFile(token: string, { voucher = '', backup = '' } = {}): string {
   return `#cloud-config
 muster:
   token: ${token}${voucher && `\n  voucher: ${voucher}`}
-  backup: { directory: /mnt/share }
+  backup: { directory: /mnt/share${backup} }
   timers: { probe_interval: 2s, dead_after: 12s, promote_after: 1s, boot_grace: 5s }
 install: { bind_mounts: [/mnt/share] }
 write_files:
@@ -27,12 +27,15 @@ export function save(path: string, text: string): string {
 
 export async function bootstrap(
   owner: Owner,
-  { nodes, hasVoucher = false, hasFolder = false }: Sequence,
+  { nodes, hasVoucher = false, hasFolder = false, days }: Sequence,
 ): Promise<void> {
   const token = await owner.must(`token new --expect ${nodes} --key first.key`)
   await owner.keepKey('first.key')
   const line = `voucher new --machines 50 --token-file ${save('site.token', token)} --key first.key`
-  const file = siteFile(token, { voucher: hasVoucher ? await owner.must(line) : '' })
+  const file = siteFile(token, {
+    voucher: hasVoucher ? await owner.must(line) : '',
+    backup: days ? ', keep_releases: 7' : '',
+  })
   if (hasFolder) await adopt(owner, file, 'first.key')
   const members = idsOf(await installAll(owner, file, nodes))
   await owner.expect([

@@ -82,7 +82,11 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
     canClone: async () => false,
     clone: async () => false,
     sizeOf: async () => 1,
-    prune: nothing,
+    async prune({ path }) {
+      const [snapshots, packs] = [join(path, 'snapshots'), join(path, 'data/00')]
+      const used = readdirSync(snapshots).map((id) => readFileSync(join(snapshots, id), 'utf8').split(' ')[1])
+      for (const pack of readdirSync(packs)) if (!used.includes(pack)) rmSync(join(packs, pack))
+    },
     idle: nothing,
     exec: nothing,
     thaw: nothing,
