@@ -6,7 +6,6 @@ import { MusterClient } from '../src/client/client.ts'
 import { agentPid } from '../src/lab/hosts.ts'
 import type { Lab } from '../src/lab/lab.ts'
 import { checkHello, inNotes, printsSoon, succeed, writeHello } from '../test/lab/application/hello.ts'
-import { median } from './bench/figures.ts'
 import { installHello, onSite } from './bench/hello-site.ts'
 
 /** By how much the last third of the rounds may exceed the second. In the first, code is loaded and compiled. */
@@ -39,7 +38,8 @@ const third = Math.floor(rounds.length / 3)
 for (const host of rounds[0]!.keys())
   for (const [name, tolerance] of Object.entries(tolerances)) {
     const values = rounds.map((round) => round[host]![name as keyof Sample])
-    const [before, after] = [median(values.slice(-2 * third, -third)), median(values.slice(-third))]
+    // A leak raises the floor. Above it, a sample depends on when memory was last collected.
+    const [before, after] = [Math.min(...values.slice(-2 * third, -third)), Math.min(...values.slice(-third))]
     const hasGrown = after > before + tolerance
     console.log(`${hasGrown ? 'GROWS' : 'flat '} h${host + 1} ${name}: ${before}, then ${after}`)
     if (hasGrown) process.exitCode = 1
