@@ -147,6 +147,8 @@ export function watchPathOf(path: string): string | undefined {
   if (collection === undefined || query.has('watch')) return undefined
   for (const paging of ['limit', 'continue']) query.delete(paging)
   if (name !== undefined) query.set('fieldSelector', `metadata.name=${decodeURIComponent(name)}`)
+  // Starts at whatever the server's cache has, which can only add events. Waiting for the newest fails with an older etcd.
+  query.set('resourceVersion', '0')
   query.set('watch', 'true')
   return `${collection}?${query}`
 }

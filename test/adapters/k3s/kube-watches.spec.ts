@@ -90,11 +90,11 @@ it('polls what it may not watch', async () => {
 })
 
 it.each([
-  ['/api/v1/nodes/h1', '/api/v1/nodes?fieldSelector=metadata.name%3Dh1&watch=true'],
-  ['/api/v1/namespaces/a', '/api/v1/namespaces?fieldSelector=metadata.name%3Da&watch=true'],
+  ['/api/v1/nodes/h1', '/api/v1/nodes?fieldSelector=metadata.name%3Dh1&resourceVersion=0&watch=true'],
+  ['/api/v1/namespaces/a', '/api/v1/namespaces?fieldSelector=metadata.name%3Da&resourceVersion=0&watch=true'],
   [
     '/apis/apps/v1/namespaces/a/deployments?labelSelector=b&limit=9&continue=c',
-    '/apis/apps/v1/namespaces/a/deployments?labelSelector=b&watch=true',
+    '/apis/apps/v1/namespaces/a/deployments?labelSelector=b&resourceVersion=0&watch=true',
   ],
   ['/api/v1/namespaces/a/pods/b/log', undefined],
   ['/readyz', undefined],
