@@ -1,5 +1,5 @@
-import { stat } from 'node:fs/promises'
-import { readIfThere, unlessMissing } from './files.ts'
+import { statSync } from 'node:fs'
+import { readIfThere } from './files.ts'
 
 /** Two writes within one tick of a file system's clock leave the same times. FAT has the longest tick. */
 const tickMs = 2_000
@@ -13,7 +13,8 @@ const files = new Map<
 
 /** `readIfThere` for a small file on a disk that is read again and again. While it is unchanged, that takes one call. */
 export async function readPolled(path: string): Promise<string | undefined> {
-  const status = await unlessMissing(stat(path))
+  // The kernel has the inode of a polled file in memory. Node's thread pool would cost several times the call.
+  const status = statSync(path, { throwIfNoEntry: false })
   if (status === undefined) return void files.delete(path)
   const version = [status.dev, status.ino, status.size, status.mtimeMs, status.ctimeMs].join()
   const [known, now] = [files.get(path), performance.now()]

@@ -24,6 +24,16 @@ it('remembers wakeups during a pass as one, and never overlaps passes', async ()
   expect([starts, rig.runtime.condition]).toEqual([[0, 100, 1_000], undefined])
 })
 
+it('begins regular passes on the second, however long they take', async () => {
+  const starts: number[] = []
+  const rig = running((time) => ({
+    everyMs: 2_000,
+    reconcile: () => time.sleep(300 * starts.push(time.now())),
+  }))
+  await rig.time.pass(9_000)
+  expect(starts).toEqual([0, 2_000, 5_000, 8_000])
+})
+
 it('retries with backoff, logs once, and names a controller only while it keeps failing', async () => {
   const reconcile = vi.fn<() => void>(() => {
     throw new Error('EIO')

@@ -4,7 +4,7 @@ import { aborted, type Time } from '../../system/time.ts'
 /** A loop of the agent. Its passes never overlap. */
 export interface Controller {
   readonly name: string
-  /** The pause after a pass. Left out: only `wakeup` starts the next one. */
+  /** The pause after a pass, give or take half a second. Left out: only `wakeup` starts the next one. */
   readonly everyMs?: number
   /** The pause also comes before the first pass. */
   readonly pausesFirst?: boolean

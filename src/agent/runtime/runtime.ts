@@ -12,6 +12,8 @@ const failingAfter = { ms: 300_000, failures: 3 }
 
 const retries = { firstMs: 1_000, maxMs: 60_000 }
 
+const tickMs = 1_000
+
 /** How long a stop waits for the passes that are under way. */
 const stopMs = 1_000
 
@@ -99,7 +101,8 @@ export class Runtime {
     const run = async (): Promise<void> => {
       let next = controller.pausesFirst === true || signal.aborted ? undefined : await attempt()
       while (next !== 'done') {
-        await pause(next?.afterMs ?? everyMs ?? Number.POSITIVE_INFINITY)
+        const ms = next?.afterMs ?? everyMs ?? Number.POSITIVE_INFINITY
+        await pause(ms === everyMs ? untilTick(time.now(), ms) : ms)
         next = signal.aborted ? 'done' : await attempt()
       }
       phase = 'done'
@@ -113,6 +116,11 @@ export class Runtime {
     signal.addEventListener('abort', () => wakeup.wake())
     this.#loops.push({ ended: run(), item: () => ({ ...shown, state: state() }) })
   }
+}
+
+/** Waking up costs an idle process more than most passes do. So the usual pauses end together, at the nearest second. */
+function untilTick(now: number, ms: number): number {
+  return ms < tickMs ? ms : tickMs * Math.round((now + ms) / tickMs) - now
 }
 
 export function isFaulty({ state }: ControllerItem): boolean {
