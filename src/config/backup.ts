@@ -81,7 +81,8 @@ export interface VolumeSettings {
   readonly keepFree: number
 }
 
-export const volumeDefaults: VolumeSettings = { isOn: undefined, share: 25, keepFree: 20 }
+/** Old container images fill any disk in time, since the kubelet deletes them only below 15% of free space. */
+export const volumeDefaults: VolumeSettings = { isOn: undefined, share: 25, keepFree: 12 }
 
 export function readVolumes(block: VolumesBlock | undefined): { volumes?: VolumeSettings } {
   const {

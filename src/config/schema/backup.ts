@@ -105,8 +105,8 @@ export const volumesSchema: z.ZodType<VolumesBlock | undefined> = z
     keep_free: whole(
       6,
       90,
-      'The percentage that they leave free. The kubelet deletes images below 15, and evicts pods below 5.',
-      20,
+      'The percentage that they leave free. The kubelet deletes unused images only below 15, so with more than that, old images can stop the backups. It evicts pods below 5.',
+      12,
     ),
   })
   .optional()
