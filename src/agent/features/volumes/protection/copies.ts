@@ -76,7 +76,8 @@ export class Copies {
       const file = await peers.ask(node, 'offer', { id, name, takesRanges: true }, work, patienceMs)
       if (!isRange(file)) return yield* fetcher.file(file, work.signal, (detail) => new Error(detail))
       if (parseRange(file).number * fileChunkBytes > fileBytesMax) throw new Error('it is too large')
-      yield* fetcher.stream(rangesOf(file), work.signal, () => new Error('no reachable node has it'))
+      const missing = (): Error => new Error(`${peers.nameOf(node)} cannot read it, or is not responding`)
+      yield* fetcher.stream(rangesOf(file), work.signal, missing)
     }
   }
 
