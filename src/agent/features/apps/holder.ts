@@ -124,7 +124,8 @@ export class Holder implements Controller {
         if (hasCode(error, 'ERR_APP_DISK')) this.#tooLarge.add(id)
       }
     }
-    for (const id of this.#ready) if (!held.includes(id)) this.#ready.delete(id)
+    for (const known of [this.#ready, this.#tooLarge, this.#details])
+      for (const id of known.keys()) if (!held.includes(id)) known.delete(id)
     await memory.change({
       imported: held.filter((id) => this.#ready.has(id) || memory.kept.imported.includes(id)),
     })
