@@ -17,7 +17,7 @@ import { playDays } from './soak/years.ts'
 
 async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
   const { site } = owner
-  if (sequence.hasShop) site.shop = new Shop(site)
+  if (sequence.hasShop) site.shop = new Shop(site, sequence.days ? ['db'] : undefined)
   await bootstrap(owner, sequence)
   if (sequence.overlap) return playOverlap(owner, sequence.overlap).then(() => undefined)
   // What it throws is an uncaught exception, which ends the sequence.

@@ -12,7 +12,6 @@ import type { Site } from './site.ts'
 const volumesPath = '/api/v1/persistentvolumes'
 export const claimsPath = '/api/v1/namespaces/shop/persistentvolumeclaims'
 const podPath = '/api/v1/namespaces/shop/pods/till'
-const claims = ['db', 'log']
 
 /**
  * A pod that writes a rising number to two volumes, and the Kubernetes objects around it. Whenever it starts, it demands
@@ -43,9 +42,11 @@ export class Shop {
   /** Since etcd was restored, these have not started k3s anew, so no kubelet of theirs knows its objects. */
   readonly behind = new Map<Machine, 'has old data' | 'is cleared'>()
   readonly #site: Site
+  readonly #claims: readonly string[]
   #serial = 0
 
-  constructor(site: Site) {
+  constructor(site: Site, claims: readonly string[] = ['db', 'log']) {
+    this.#claims = claims
     this.#site = site
   }
 
@@ -59,7 +60,7 @@ export class Shop {
   }
 
   async run(on: Machine): Promise<never> {
-    for (const [index, name] of claims.entries()) {
+    for (const [index, name] of this.#claims.entries()) {
       const volumeName = `pvc-${String(index).repeat(36)}`
       const path = `${defaultStorage}/${volumeName}_shop_${name}`
       const nodeSelectorTerms = [
@@ -157,15 +158,15 @@ export class Shop {
     }
     const pod = this.objects[podPath]
     const { nodeName } = (pod?.spec ?? {}) as { nodeName?: string }
-    const volumes = this.volumes.filter(({ claim }) => claims.includes(basename(claim)))
+    const volumes = this.volumes.filter(({ claim }) => this.#claims.includes(basename(claim)))
     const on = this.#nodes.find(
-      ({ name }) => volumes.filter(({ node }) => node === name).length === claims.length,
+      ({ name }) => volumes.filter(({ node }) => node === name).length === this.#claims.length,
     )
     if (pod === undefined) {
       this.running = undefined
       const spec = {
         nodeName: on?.name,
-        volumes: claims.map((claimName) => ({ persistentVolumeClaim: { claimName } })),
+        volumes: this.#claims.map((claimName) => ({ persistentVolumeClaim: { claimName } })),
       }
       if (on) this.#put(podPath, { metadata: { ownerReferences: [{ controller: true }] }, spec })
     } else if (pod.metadata.deletionTimestamp !== undefined) {
@@ -185,7 +186,7 @@ export class Shop {
   }
 
   #start(on: Machine, volumes: readonly LocalVolume[]): void {
-    const [found = -1, other] = volumes.map(({ path }) =>
+    const [found = -1, other = found] = volumes.map(({ path }) =>
       Number(readFileSync(on.path(`${path}/rows`), 'utf8')),
     )
     const [from, to] = this.accepted ?? [this.last, this.last]

@@ -13,6 +13,8 @@ import { sizesOf } from './sizes.ts'
 const hourMs = 3_600_000
 const awakeMs = 5_000
 const monthDays = 30
+/** The certificates of k3s last a year, and are due sixty days before their end. */
+const renewalDays = 305
 
 /** By then, every retention period has passed. What a site keeps must not grow afterwards. */
 const filledDays = 2 * monthDays
@@ -35,6 +37,7 @@ export async function playDays(owner: Owner, days: number): Promise<void> {
       await sleep(awakeMs)
     }
     await checkHealth(owner)
+    if (day % renewalDays === 0) await renewCertificates(owner)
     await release(owner, `1.${day}.0`)
     if (day % monthDays === 0) await upgrade(owner, `1.${day / monthDays}.0`)
     const sizes = sizesOf(site)
@@ -69,6 +72,18 @@ async function upgrade(owner: Owner, version: string): Promise<void> {
       ({ slots, isOnTrial }) => slots.running === version && !isOnTrial,
     )
     demand(isDone, 'finishes', `not every node runs ${version}`)
+  })
+}
+
+/** k3s renews them when it starts. The reboot of an upgrade would do, but the agents must not depend on one. */
+async function renewCertificates(owner: Owner): Promise<void> {
+  const { k3s, machines } = owner.site
+  for (const { index } of machines) k3s.endCertificates(index)
+  await owner.until(() => {
+    for (const { index, name } of machines) {
+      const { certificatesEnd, ready } = k3s.observe(index)
+      demand(ready && certificatesEnd === 'later', 'finishes', `${name} has not renewed its certificates`)
+    }
   })
 }
 
