@@ -18,10 +18,10 @@ export class SharedChunks {
   #ring: Buffer | undefined
   #end = 0
 
-  /** The chunk, if it is cached or in flight. */
+  /** A copy of the chunk, if it is cached or in flight. Its first reader may free the original. */
   find(id: Hash): Promise<Uint8Array> | undefined {
     const place = this.#places.get(id)
-    if (place === undefined) return this.#downloads.get(id)
+    if (place === undefined) return this.#downloads.get(id)?.then((bytes) => Buffer.from(bytes))
     return Promise.resolve(Buffer.copyBytesFrom(this.#ring!, place.at % ringBytes, place.bytes))
   }
 
@@ -36,7 +36,7 @@ export class SharedChunks {
       (bytes) => this.#pinned.has(id) || this.#keep(id, bytes),
       () => this.#downloads.delete(id),
     )
-    return download
+    return this.#pinned.has(id) ? this.find(id)! : download
   }
 
   #keep(id: Hash, chunk: Uint8Array): void {

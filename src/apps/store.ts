@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { link, mkdir, open, readFile, rename, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Hash } from '../core/model/ids.ts'
+import { chunkBytesMax } from '../core/model/limits.ts'
 import { MusterError } from '../errors/index.ts'
 import type { Chunk } from '../os/releases/chunk-list.ts'
 import { cut } from '../os/releases/cut.ts'
@@ -16,6 +17,7 @@ import {
   writeDurably,
 } from '../system/files.ts'
 import { sha256, sha256InPool } from '../system/sha256.ts'
+import { freeInTransit } from '../system/transit-buffers.ts'
 import { decodeChunks, encodeChunks, streamChunks } from './pack.ts'
 import { type AppBlob, bytesOf, megabytes, type ReadChunk, unusable } from './release.ts'
 
@@ -196,6 +198,7 @@ export class AppStore {
         await file.writeFile(bytes)
         noteBulkBytes(bytes.length)
         advance(bytes.length)
+        freeInTransit(bytes)
       }
       if (!skipsSync) await file.sync()
     }
@@ -240,13 +243,13 @@ export class AppStore {
   }
 }
 
-/** How many of its chunks a file begins with. */
+/** How many of its chunks a file begins with. They share one buffer, since freeing one for each costs more than its hash. */
 async function goodChunks(path: string, chunks: readonly Chunk[]): Promise<number> {
-  let offset = 0
+  await using file = await open(path).catch(() => undefined)
+  const buffer = Buffer.allocUnsafe(chunkBytesMax)
   for (const [count, { id, bytes }] of chunks.entries()) {
-    const found = await readPart(path, offset, bytes).catch(() => undefined)
-    if (found === undefined || (await sha256InPool(found)) !== id) return count
-    offset += bytes
+    const found = await file?.read(buffer, 0, bytes).catch(() => undefined)
+    if (found?.bytesRead !== bytes || sha256(buffer.subarray(0, bytes)) !== id) return count
   }
   return chunks.length
 }

@@ -4,6 +4,7 @@ import { byteStream } from '@libp2p/utils'
 import { CodecError } from '../../core/model/codec.ts'
 import type { Hash } from '../../core/model/ids.ts'
 import { chunkBytesMax } from '../../core/model/limits.ts'
+import { joinInTransit } from '../../system/transit-buffers.ts'
 
 // The wire format of a chunk stream. A request is the digest of a chunk. Each gets one response, in order: its kind,
 // its length, and the chunk. (The frames of `peer-link.ts` read their length byte by byte, which takes longer than
@@ -55,7 +56,7 @@ export class ChunkFrames {
     const length = head.readUInt32BE(1)
     if (kind === undefined || length > (kind === 'chunk' ? chunkBytesMax : 0))
       throw new CodecError('', 'a known kind of response')
-    return kind === 'chunk' ? this.#read(length) : kind
+    return kind === 'chunk' ? joinInTransit([...(await this.#bytes.read({ bytes: length }))]) : kind
   }
 
   async #read(bytes: number): Promise<Uint8Array> {

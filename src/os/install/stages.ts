@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import type { FileDigest } from '../model/manifest.ts'
 import type { BootEntries, DiskTarget } from '../ports.ts'
 import { MusterError } from '../../errors/index.ts'
+import { ahead } from '../../system/ahead.ts'
 
 // Stages that bytes pass through on their way from a source to a disk, for it-pipe.
 
@@ -82,15 +83,16 @@ export function countBytes(onBytes: (bytes: number) => void): ByteStage {
   }
 }
 
-/** Reads a region of a disk as a stream. */
-export async function* readRegion(
+/** Reads a region of a disk as a stream, each chunk while the one before is used. */
+export function readRegion(
   disk: Pick<DiskTarget, 'read'>,
   region: { readonly offset: number; readonly bytes: number },
   chunkBytes: number,
-): AsyncGenerator<Uint8Array> {
-  for (let at = 0; at < region.bytes; at += chunkBytes) {
-    yield await disk.read(region.offset + at, Math.min(chunkBytes, region.bytes - at))
-  }
+): AsyncIterable<Uint8Array> {
+  const starts = Array.from({ length: Math.ceil(region.bytes / chunkBytes) }, (_, at) => at * chunkBytes)
+  return ahead(2, (at: number) => disk.read(region.offset + at, Math.min(chunkBytes, region.bytes - at)))(
+    starts,
+  )
 }
 
 /** The SHA-256 of a boot entry. It is read in parts: the agent has other work, and little memory. */

@@ -1,11 +1,13 @@
 import type { ChildProcess } from 'node:child_process'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import type { Readable, Writable } from 'node:stream'
 import type { Hash } from '../../core/model/ids.ts'
 import type { Release } from '../../core/model/rollout.ts'
 import type { PrepareWork } from '../../core/ports.ts'
 import type { ErrorCode } from '../../errors/index.ts'
 import { messageOf, MusterError, usage } from '../../errors/index.ts'
+import { freeInTransit } from '../../system/transit-buffers.ts'
 
 // An image is hashed and written by a process of its own: the agent has to answer others all the time. The process has no
 // network. It asks the agent for the chunks that this machine lacks.
@@ -13,10 +15,13 @@ import { messageOf, MusterError, usage } from '../../errors/index.ts'
 //   agent ── release ─▶ writer
 //         ◀── wanted ──
 //         ── chunk ───▶         … until `done` or `failed`
+//
+// Chunks go to its standard input, each behind its id and its length. As messages, they would be copied twice more.
+
+const [idBytes, headBytes] = [32, 36]
 
 type ToWriter =
   | { readonly kind: 'release'; readonly release: Release }
-  | { readonly kind: 'chunk'; readonly id: Hash; readonly bytes: Uint8Array }
   | { readonly kind: 'lacking'; readonly id: Hash; readonly reason: string }
 
 type FromWriter =
@@ -42,19 +47,17 @@ export async function writeInChild(
   signal.throwIfAborted()
   const [program = '', ...rest] = command
   const child = spawn(program, rest, {
-    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    serialization: 'advanced',
+    stdio: ['pipe', 'ignore', 'inherit', 'ipc'],
   })
+  const input = child.stdin!.on('error', () => undefined)
   const kill = (): void => void child.kill('SIGKILL')
   signal.addEventListener('abort', kill)
   let end: Extract<FromWriter, { kind: 'done' | 'failed' }> | undefined
-  const answer = async (id: Hash): Promise<void> => {
-    const chunk = await fetch(id).then(
-      (bytes): ToWriter => ({ kind: 'chunk', id, bytes }),
-      (error: unknown): ToWriter => ({ kind: 'lacking', id, reason: messageOf(error) }),
+  const answer = (id: Hash): Promise<void> =>
+    fetch(id).then(
+      (bytes) => writeChunk(input, id, bytes),
+      (error: unknown) => sendToWriter(child, { kind: 'lacking', id, reason: messageOf(error) }),
     )
-    sendToWriter(child, chunk)
-  }
   child.on('message', (message: FromWriter) => {
     if (message.kind === 'wanted') for (const id of message.ids) void answer(id)
     else if (message.kind === 'progress') onProgress(message.share)
@@ -86,13 +89,16 @@ export async function serveWriter(
   const wanted = new Map<Hash, PromiseWithResolvers<Uint8Array>>()
   agent.once('disconnect', () => agent.exit(1))
   const begun = Promise.withResolvers<Release>()
+  const take = (id: Hash): PromiseWithResolvers<Uint8Array> | undefined => {
+    const want = wanted.get(id)
+    wanted.delete(id)
+    return want
+  }
   agent.on('message', (message: ToWriter) => {
-    if (message.kind === 'release') return begun.resolve(message.release)
-    const want = wanted.get(message.id)
-    wanted.delete(message.id)
-    if (message.kind === 'chunk') want?.resolve(message.bytes)
-    else want?.reject(new Error(message.reason))
+    if (message.kind === 'release') begun.resolve(message.release)
+    else take(message.id)?.reject(new Error(message.reason))
   })
+  readChunks(agent.stdin, (id, bytes) => take(id)?.resolve(bytes))
   const unsent: Hash[] = []
   const fetch = (id: Hash): Promise<Uint8Array> => {
     const want = wanted.get(id) ?? Promise.withResolvers<Uint8Array>()
@@ -116,6 +122,31 @@ export async function serveWriter(
   })
   agent.removeAllListeners('disconnect')
   agent.disconnect()
+  agent.stdin.destroy()
+}
+
+function writeChunk(pipe: Writable, id: Hash, bytes: Uint8Array): void {
+  const head = Buffer.alloc(headBytes, id, 'hex')
+  head.writeUInt32BE(bytes.byteLength, idBytes)
+  pipe.cork()
+  pipe.write(head)
+  pipe.write(bytes, () => freeInTransit(bytes))
+  process.nextTick(() => pipe.uncork())
+}
+
+function readChunks(pipe: Readable, onChunk: (id: Hash, bytes: Uint8Array) => void): void {
+  const read = (bytes: number): Buffer | null =>
+    bytes === 0 ? Buffer.alloc(0) : (pipe.read(bytes) as Buffer | null)
+  let head: Buffer | null = null
+  pipe.on('readable', () => {
+    for (head ??= read(headBytes); head?.length === headBytes; head = read(headBytes)) {
+      const length = head.readUInt32BE(idBytes)
+      const bytes = read(length)
+      // The last read is short if the agent has ended.
+      if (bytes?.length !== length) return
+      onChunk(head.toString('hex', 0, idBytes), bytes)
+    }
+  })
 }
 
 function sendToWriter(child: ChildProcess, message: ToWriter): void {

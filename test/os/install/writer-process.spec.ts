@@ -6,10 +6,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { writeInChild } from '../../../src/os/install/writer-process.ts'
+import { sha256 } from '../../../src/system/sha256.ts'
+import { joinInTransit } from '../../../src/system/transit-buffers.ts'
 
 const agentChild = fileURLToPath(new URL('agent-child.ts', import.meta.url))
 const writerChild = fileURLToPath(new URL('writer-child.ts', import.meta.url))
-const release = { id: '', version: '', pieces: 'a', bytes: 1, k3sVersion: '' }
+const release = { id: '', version: '', pieces: 'a'.repeat(64), bytes: 1, k3sVersion: '' }
 const patience = { timeout: 60_000, interval: 50 }
 
 let directory = ''
@@ -61,4 +63,21 @@ it('a writer that is killed is told as such, and not as a fault of the image', a
     signal: new AbortController().signal,
   })
   await expect(missing).rejects.toThrow('ENOENT')
+})
+
+it('passes chunks of any size on whole, and frees them', async () => {
+  const chunks = [1, 0, 35, 36, 65_500, 2 ** 21, 7].map((bytes) =>
+    joinInTransit([Buffer.alloc(bytes, `${bytes} bytes`)]),
+  )
+  const ids = chunks.map(sha256)
+  await writeInChild(
+    [process.execPath, writerChild, join(directory, 'pid'), ...ids.slice(1)],
+    { ...release, pieces: ids[0]! },
+    {
+      fetch: async (id) => chunks[ids.indexOf(id)]!,
+      onProgress: () => undefined,
+      signal: new AbortController().signal,
+    },
+  )
+  expect(chunks.filter(({ length }) => length > 0)).toHaveLength(0)
 })

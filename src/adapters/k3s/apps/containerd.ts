@@ -1,13 +1,13 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { createReadStream } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Writable } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { pipeline } from 'node:stream/promises'
+import { promisify } from 'node:util'
 import { namesInContainerd } from '../../../apps/image-names.ts'
 import type { ImageStore } from '../../../apps/ports.ts'
 import { type AppBlob, distinct, type PlatformImage } from '../../../apps/release.ts'
-import { noteBulkBytes } from '../../../system/bulk-heap.ts'
 import { exists } from '../../../system/files.ts'
 import { headOf, paddingOf, tarBytes, tarEnd } from '../../../system/tar.ts'
 
@@ -113,7 +113,7 @@ export class Containerd implements ImageStore {
       env: { ...process.env, CONTAINERD_ADDRESS: this.#init.socket, CONTAINERD_NAMESPACE: 'k8s.io' },
     })
     // If the input breaks off, ctr fails and says so.
-    const written = pipeline(input, child.stdin).catch(() => undefined)
+    const written = writeAll(input, child.stdin).catch(() => undefined)
     const [stdout, stderr, [code]] = await Promise.all([
       text(child.stdout),
       text(child.stderr),
@@ -125,22 +125,36 @@ export class Containerd implements ImageStore {
   }
 }
 
-/** Each name points at this architecture's manifest: containerd would want the other platforms of an index too. */
+/** Takes the next part only when the last has been written, so the parts may share one buffer. */
+async function writeAll(
+  parts: AsyncIterable<Uint8Array> | readonly Uint8Array[],
+  sink: Writable,
+): Promise<void> {
+  const write = promisify<Uint8Array, void>(sink.on('error', () => undefined).write.bind(sink))
+  try {
+    for await (const part of parts) await write(part)
+  } finally {
+    sink.destroy()
+  }
+}
+
+/**
+ * Each name points at this architecture's manifest: containerd would want the other platforms of an index too.
+ * A part is valid until the next one is read.
+ */
 async function* ociArchive(
   images: ReadonlyMap<string, PlatformImage>,
   pathOf: (blob: AppBlob) => string,
 ): AsyncGenerator<Uint8Array> {
+  const buffer = Buffer.allocUnsafe(2 ** 20)
   const file = { kind: 'file', mode: 0o444 } as const
   const json = (path: string, value: object): Buffer =>
     tarBytes({ ...file, path, content: Buffer.from(JSON.stringify(value)) }, 0)
   yield json('oci-layout', { imageLayoutVersion: '1.0.0' })
   for (const blob of distinct([...images.values()].flatMap(({ manifest, blobs }) => [manifest, ...blobs]))) {
     yield headOf({ ...file, path: `blobs/sha256/${blob.sha256}` }, blob.bytes, 0)
-    const content: AsyncIterable<Buffer> = createReadStream(pathOf(blob), { highWaterMark: 2 ** 20 })
-    for await (const bytes of content) {
-      noteBulkBytes(bytes.length)
-      yield bytes
-    }
+    await using content = await open(pathOf(blob))
+    for (let bytes; (bytes = (await content.read(buffer)).bytesRead) > 0;) yield buffer.subarray(0, bytes)
     yield Buffer.alloc(paddingOf(blob.bytes))
   }
   const manifests = [...images].map(([name, { mediaType, manifest }]) => ({

@@ -13,6 +13,7 @@ import { apiVersion } from '../../../api/resources.ts'
 import { noteBulkBytes } from '../../../system/bulk-heap.ts'
 import { sha256 } from '../../../system/sha256.ts'
 import type { Time } from '../../../system/time.ts'
+import { joinInTransit } from '../../../system/transit-buffers.ts'
 import { streamLines } from '../../api/respond.ts'
 
 type Send = (event: ReleaseEvent) => void
@@ -108,13 +109,13 @@ export class Intake {
     if (sha256(bytes) !== chunk) throw damagedChunk(chunk, 'its digest does not match')
     this.#requested.delete(chunk)
     noteBulkBytes(bytes.byteLength)
-    request.resolve(bytes)
+    request.resolve(joinInTransit([bytes]))
   }
 
   #requestChunk(chunk: Hash, signal: AbortSignal, send: Send): Promise<Uint8Array> {
     signal.throwIfAborted()
     const known = this.#requested.get(chunk)
-    if (known !== undefined) return known.promise
+    if (known !== undefined) return known.promise.then((bytes) => Buffer.from(bytes))
     const request: ChunkRequest = Promise.withResolvers()
     this.#requested.set(chunk, request)
     send({ kind: 'Want', piece: chunk })

@@ -11,6 +11,7 @@ import { parseJson } from '../../../../core/model/json.ts'
 import { ahead } from '../../../../system/ahead.ts'
 import { readIfThere, replaceFile, syncPath, unlessMissing, writeDurably } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
+import { freeInTransit } from '../../../../system/transit-buffers.ts'
 import { failure, type Fault, faultOf } from '../work.ts'
 import {
   type Catalog,
@@ -248,6 +249,7 @@ export class Repository {
         if ((left -= part.length) < 0) break
         hash.update(part)
         await file.appendFile(part)
+        freeInTransit(part)
       }
       if (hash.digest('hex') !== hashOf(name, catalog)) throw new Error('its checksum is wrong')
       await file.sync()
