@@ -1,14 +1,7 @@
-// Measures speed and size with real agents. The output names the machine, and no test depends on a figure.
-//   npm run bench -- [--only start|core|simulator|formation|leader|idle|rest|scale|uplink|site|address|alerts|fleet|overlay|nat|netboot|chunks|release|large-release|roll-out|backups|recovery|application|app-transfer|app-apply|volumes|reflinks|registry|image|image-first|iso|arm64|arm64-first|machines|large]
-//                    [--runs N] [--idle SECONDS] [--etcd MEGABYTES] [--wireguard-go PATH] [--k3s PATH] [--nodes N]
-// Measured only on request, as root: `site`, `address`, `alerts`, `large`, which alone uses `--nodes`; `chunks`, `release` and `large-release`, which need OpenSSH; `roll-out`, `backups`; `recovery`, `volumes` (of `--gigabytes`), `application`, `app-transfer` and `app-apply`, which alone use `--k3s`; `image`,
-// `image-first`, `iso`, `arm64`, `arm64-first` and `machines`, which need a Debian mirror the first time; `overlay`, which needs the Debian packages iperf3, nebula,
-// wireguard-go and wireguard-tools; `nat`, which needs iperf3 and nebula; `netboot`, which needs busybox, curl and xorriso;
-// `rest` and `scale`, which also take `--k3s`; `uplink`, which needs docker-registry and socat;
-// `fleet`, which needs rclone; `registry`, which needs docker-registry and skopeo; `reflinks` (of `--gigabytes`), which needs xfsprogs.
-// `--wireguard-go` names a newer one. `formation` needs curl.
-// The agents run from the bundle, as users run them; the bundle is built first. A figure that could not be measured is
-// an error; one that misses its goal is not.
+// Measures speed and size with real agents, as root. docs/internals/performance.md explains the figures.
+//   npm run bench -- [--only NAME]… [--runs N] [--idle SECONDS] [--gigabytes N] [--nodes N] [--k3s PATH] [--wireguard-go PATH]
+// The agents run from the bundle, as users run them. A figure that could not be measured is an error; one that misses its
+// goal is not.
 import { spawnSync } from 'node:child_process'
 import os from 'node:os'
 import { fileURLToPath } from 'node:url'
@@ -17,169 +10,95 @@ import { measureAddress } from './bench/address.ts'
 import { measureAlerts } from './bench/alerts.ts'
 import { measureAppApply, measureAppTransfer } from './bench/app-release.ts'
 import { measureApplication } from './bench/application.ts'
-import { measureArm64 } from './bench/arm64.ts'
-import { measureBackups } from './bench/backups.ts'
-import { ClusterFigures } from './bench/cluster.ts'
-import type { ClusterPart } from './bench/cluster.ts'
-import { measureCore } from './bench/core.ts'
+import { measureFormation } from './bench/cluster.ts'
 import type { Figure } from './bench/figures.ts'
 import { formatFigures, overRuns } from './bench/figures.ts'
 import { measureFleet } from './bench/fleet.ts'
-import { measureImage, measureRebuild } from './bench/image.ts'
+import { measureImage } from './bench/image.ts'
 import { measureIso } from './bench/iso.ts'
 import { measureLargeSite } from './bench/large-site.ts'
-import { measureMachines } from './bench/machines.ts'
-import { measureNat } from './bench/nat.ts'
-import { measureNetboot } from './bench/netboot.ts'
 import { measureOverlay } from './bench/overlay.ts'
 import { measureChunks } from './bench/chunks.ts'
-import { measureRecovery } from './bench/recovery.ts'
-import { measureRegistry } from './bench/registry.ts'
 import { measureRelease } from './bench/release.ts'
 import { measureRest, measureScale } from './bench/rest.ts'
 import { measureRestarts } from './bench/restarts.ts'
-import { measureRollOut } from './bench/roll-out.ts'
-import { measureSimulator } from './bench/simulator.ts'
-import { measureSite } from './bench/site.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
 import { measureReflinks } from './bench/reflinks.ts'
 import { measureUplink } from './bench/uplink.ts'
 import { measureVolumes } from './bench/volumes.ts'
 import { type Release, releasedProgram, releasedSource } from '../test/lab/support/release.ts'
 
-const always = ['start', 'core', 'simulator', 'formation', 'leader', 'idle'] as const
-const measurements = [
-  ...always,
-  'rest',
-  'scale',
-  'uplink',
-  'address',
-  'site',
-  'alerts',
-  'fleet',
-  'overlay',
-  'restarts',
-  'nat',
-  'netboot',
-  'chunks',
-  'release',
-  'large-release',
-  'roll-out',
-  'backups',
-  'recovery',
-  'application',
-  'app-transfer',
-  'app-apply',
-  'volumes',
-  'reflinks',
-  'registry',
-  'image',
-  'image-first',
-  'iso',
-  'arm64',
-  'arm64-first',
-  'machines',
-  'large',
-] as const
+/** What a site costs, and how fast it moves data. */
+const usual = ['release', 'volumes', 'app-apply', 'rest', 'scale', 'uplink']
 
 const { values: flags } = parseArgs({
   options: {
-    only: { type: 'string', multiple: true, default: [...always] },
+    only: { type: 'string', multiple: true, default: usual },
     runs: { type: 'string', default: '3' },
     idle: { type: 'string', default: '240' },
     k3s: { type: 'string' },
     nodes: { type: 'string', default: '60' },
-    gigabytes: { type: 'string', multiple: true, default: ['1', '10'] },
-    etcd: { type: 'string', default: '100' },
+    gigabytes: { type: 'string', default: '1' },
     'wireguard-go': { type: 'string', multiple: true, default: [] },
   },
 })
-const unknown = flags.only.filter((name) => !measurements.some((known) => known === name))
-if (unknown.length > 0)
-  throw new Error(`no such measurement: ${unknown.join(', ')}; ${measurements.join(', ')}`)
+const { k3s } = flags
 const runs = wholeNumber('runs', flags.runs)
-const idleSeconds = wholeNumber('idle', flags.idle)
+const seconds = wholeNumber('idle', flags.idle)
+const gigabytes = wholeNumber('gigabytes', flags.gigabytes)
+const nodes = wholeNumber('nodes', flags.nodes)
 
 const top = fileURLToPath(new URL('..', import.meta.url))
 const bundle = `${top}dist/command.js`
 const source = `${top}src/cli/main.ts`
 
+const measurements: Readonly<Record<string, () => Promise<readonly Figure[]> | readonly Figure[]>> = {
+  rest: () => measureRest({ runs, seconds, k3s }, previous().bundle),
+  scale: () => measureScale({ runs, seconds, k3s }),
+  // Needs docker-registry and socat.
+  uplink: () => measureUplink(runs, bundle, k3s),
+  // These two need OpenSSH.
+  release: () => overRuns(runs, () => measureRelease(bundle, 2, 1_024 * gigabytes)),
+  chunks: async () => [...(await measureChunks(runs, 'lan')), ...(await measureChunks(runs, 'slow'))],
+  volumes: () => overRuns(runs, () => measureVolumes(gigabytes, k3s)),
+  // Needs xfsprogs.
+  reflinks: () => overRuns(runs, () => measureReflinks(gigabytes)),
+  'app-apply': () => measureAppApply(runs, k3s),
+  'app-transfer': () => overRuns(runs, () => measureAppTransfer(k3s)),
+  start: async () => [
+    ...(await measureAgentStart(bundle, released('0.3.0'), 4 * runs)),
+    measureCommand(bundle, '`muster version`', 4 * runs),
+  ],
+  // Needs curl.
+  formation: () => measureFormation(runs, bundle),
+  large: () => measureLargeSite(bundle, nodes, seconds),
+  // Needs iperf3, nebula, wireguard-go and wireguard-tools. The flag adds a newer wireguard-go.
+  overlay: () => measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']]),
+  restarts: () => measureRestarts(runs, bundle),
+  address: () => measureAddress(runs, bundle),
+  application: () => measureApplication(runs, k3s),
+  alerts: () => measureAlerts(runs, bundle),
+  // Needs rclone.
+  fleet: () => measureFleet(runs, bundle),
+  // These two need a Debian mirror the first time.
+  image: () => measureImage(source, previous().source, runs),
+  iso: () => measureIso(runs, { source, bundle }, previous()),
+}
+
+const unknown = flags.only.find((name) => !Object.hasOwn(measurements, name))
+if (unknown !== undefined)
+  throw new Error(`there is no measurement ${unknown}, only ${Object.keys(measurements).join(', ')}`)
+
 build()
-process.stdout.write(`${machine()}\n`)
-const begin = performance.now()
-const figures: Figure[] = []
-if (isWanted('start')) await measureStart()
-if (isWanted('core')) figures.push(...measureCore(runs, [100]), ...measureCore(1, [1_000]).slice(-1))
-if (isWanted('simulator')) figures.push(...measureSimulator(runs))
-await measureClusters()
-const atRest = { runs, seconds: idleSeconds, k3s: flags.k3s }
-if (isWanted('rest')) figures.push(...(await measureRest(atRest, released('0.4.0'))))
-if (isWanted('scale')) figures.push(...(await measureScale(atRest)))
-if (isWanted('uplink')) figures.push(...(await measureUplink(runs, bundle, flags.k3s)))
-if (isWanted('address')) figures.push(...(await measureAddress(runs, bundle)))
-if (isWanted('site')) figures.push(...(await measureSite(runs, bundle, idleSeconds)))
-if (isWanted('alerts')) figures.push(...(await measureAlerts(runs, bundle)))
-if (isWanted('fleet')) figures.push(...(await measureFleet(runs, bundle)))
-if (isWanted('overlay'))
-  figures.push(...(await measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']])))
-if (isWanted('restarts')) figures.push(...(await measureRestarts(runs, bundle)))
-if (isWanted('nat')) figures.push(...(await measureNat(runs, bundle)))
-if (isWanted('netboot')) figures.push(...(await measureNetboot(runs, bundle)))
-if (isWanted('chunks'))
-  figures.push(...(await measureChunks(runs, 'lan')), ...(await measureChunks(runs, 'slow')))
-if (isWanted('release')) figures.push(...(await overRuns(runs, () => measureRelease(bundle, 2, 1_024))))
-if (isWanted('large-release')) figures.push(...(await measureRelease(bundle, 5, 2_048)))
-if (isWanted('roll-out')) figures.push(...(await measureRollOut(runs, bundle)))
-if (isWanted('backups'))
-  figures.push(...(await measureBackups(runs, bundle, wholeNumber('etcd', flags.etcd))))
-if (isWanted('recovery')) figures.push(...(await measureRecovery(runs, bundle, flags.k3s)))
-if (isWanted('reflinks'))
-  for (const size of flags.gigabytes) figures.push(...(await measureReflinks(Number(size))))
-if (isWanted('volumes'))
-  for (const size of flags.gigabytes)
-    figures.push(...(await overRuns(runs, () => measureVolumes(Number(size), flags.k3s))))
-if (isWanted('application')) figures.push(...(await measureApplication(runs, flags.k3s)))
-if (isWanted('app-transfer')) figures.push(...(await measureAppTransfer(flags.k3s)))
-if (isWanted('app-apply')) figures.push(...(await measureAppApply(runs, flags.k3s)))
-if (isWanted('image')) figures.push(...measureImage(source, previous().source, runs))
-if (isWanted('image-first')) figures.push(...(await measureRebuild()))
-if (isWanted('iso')) figures.push(...measureIso(runs, { source, bundle }, previous()))
-if (isWanted('arm64')) figures.push(...(await measureArm64(runs, 'cached')))
-if (isWanted('arm64-first')) figures.push(...(await measureArm64(1, 'empty')))
-if (isWanted('registry')) figures.push(...(await measureRegistry(runs, bundle)))
-if (isWanted('large'))
-  figures.push(...(await measureLargeSite(bundle, wholeNumber('nodes', flags.nodes), idleSeconds)))
-if (isWanted('machines')) figures.push(...(await measureMachines(source, runs)))
-process.stdout.write(`\n${formatFigures(figures)}\n`)
-process.stdout.write(`took ${((performance.now() - begin) / 60_000).toFixed(1)} min, ${load()}\n`)
-
-async function measureStart(): Promise<void> {
-  const starts = 4 * runs
-  figures.push(
-    ...(await measureAgentStart(bundle, released(), starts)),
-    measureCommand(bundle, '`muster version`, bundle', starts),
-    measureCommand(source, '`muster version`, source', runs),
-  )
+console.log(machine())
+for (const name of flags.only) {
+  console.log(`\n== ${name}, ${load()}`)
+  const startedAt = performance.now()
+  console.log(formatFigures(await measurements[name]!()))
+  console.log(`took ${((performance.now() - startedAt) / 60_000).toFixed(1)} min`)
 }
 
-/** Measures everything that is wanted on each lab, but the long idle time only on the last one. */
-async function measureClusters(): Promise<void> {
-  if (!['formation', 'leader', 'idle'].some((name) => isWanted(name))) return
-  const clusters = new ClusterFigures()
-  const needed = isWanted('formation') || isWanted('leader') ? runs : 1
-  for (let run = 1; run <= needed; run++) {
-    const parts: ClusterPart[] = []
-    if (isWanted('idle') && run === needed) parts.push('idle')
-    if (isWanted('leader')) parts.push('leader')
-    process.stdout.write(`cluster ${run} of ${needed}, ${load()}\n`)
-    await clusters.measure(`bench-${run}`, bundle, parts, idleSeconds)
-    if (isWanted('formation')) await clusters.measureScript(`bench-script-${run}`)
-  }
-  if (isWanted('idle')) await clusters.measureRelease('bench-released', released('0.4.0'), idleSeconds)
-  figures.push(...clusters.figures(idleSeconds))
-}
-
-function released(release: Release = '0.3.0'): string {
+function released(release: Release): string {
   const program = releasedProgram(release)
   if (program === undefined)
     throw new Error(`${release} is not in this checkout: run \`git fetch --unshallow\``)
@@ -188,10 +107,6 @@ function released(release: Release = '0.3.0'): string {
 
 function previous(): { source: string; bundle: string } {
   return { bundle: released('0.4.0'), source: `${releasedSource('0.4.0')}/src/cli/main.ts` }
-}
-
-function isWanted(name: string): boolean {
-  return flags.only.includes(name)
 }
 
 function build(): void {
@@ -209,7 +124,7 @@ function machine(): string {
   const memory = `${Math.round(os.totalmem() / 2 ** 30)} GiB`
   return (
     `machine: ${os.cpus().length} x ${os.cpus()[0]?.model ?? 'unknown'}, ${memory}, ` +
-    `Linux ${os.release()}, Node ${process.version}\ncommit: ${commit.trim()}\n${load()}`
+    `Linux ${os.release()}, Node ${process.version}\ncommit: ${commit.trim()}`
   )
 }
 

@@ -3,9 +3,7 @@ import { createHash } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { buildImage, type BuildResult } from '../../src/os/image/build.ts'
-import { defaultRecipe } from '../../src/os/image/packages.ts'
-import { removeTree } from '../../src/os/image/remove-tree.ts'
+import type { BuildResult } from '../../src/os/image/build.ts'
 import type { Figure } from './figures.ts'
 import { testImageKey } from '../../test/support/image-key.ts'
 
@@ -49,45 +47,6 @@ export function measureImage(source: string, previous: string, runs: number): re
       values: megabytes(({ manifest }) => manifest.files['installed.efi'].bytes),
     },
   ]
-}
-
-/** Builds the image once with an empty cache, and then with one more package. */
-export async function measureRebuild(): Promise<readonly Figure[]> {
-  const cache = mkdtempSync(join(tmpdir(), 'muster-bench-image-'))
-  const seconds = async (packages: readonly string[]): Promise<number> => {
-    const begin = performance.now()
-    await buildImage({
-      ...{
-        output: cache,
-        cache,
-        version: '1',
-        epoch: 0,
-        compression: 3,
-        kernelArguments: [],
-        trees: [],
-        airgap: [],
-      },
-      architecture: 'x86_64',
-      root: { ...defaultRecipe, packages, fresh: false },
-      key: testImageKey(),
-      say: (line) => console.error(line),
-    })
-    return (performance.now() - begin) / 1_000
-  }
-  try {
-    const [first, second] = [await seconds([]), await seconds(['socat'])]
-    return [
-      { what: 'image: first build', unit: 's', values: [first] },
-      {
-        what: 'image: rebuild with one more package',
-        unit: 's',
-        goal: { of: 'max', most: Math.round(first / 2) },
-        values: [second],
-      },
-    ]
-  } finally {
-    removeTree(cache)
-  }
 }
 
 function build(source: string): Printed {
