@@ -18,13 +18,15 @@ export interface SiteOptions {
   readonly settings?: string
 }
 
+let sites = 0
+
 /** Runs a measurement on machines with real pods, with a site folder for them. */
 export async function onSite<T>(
   { nodes, k3s, program, settings }: SiteOptions,
   measure: (lab: Lab, image: string) => Promise<T>,
 ): Promise<T> {
   using images = scratchDirectory(join(tmpdir(), 'muster-bench-'))
-  const [name, image] = [`bench-${process.pid}`, imageIn(images.path, '1')]
+  const [name, image] = [`bench-${process.pid}-${++sites}`, imageIn(images.path, '1')]
   const dismiss = reapAfterThisProcess(labHome.directoryOf(name))
   const lab = await createVolumeSite(name, nodes, k3s, settings, {
     image,

@@ -35,19 +35,20 @@ interface Hour {
 /** One node with an application and a volume: against its Kubernetes with the agent stopped, and against a release. */
 export async function measureRest(options: RestOptions, released: string): Promise<readonly Figure[]> {
   const { runs, seconds, k3s } = options
-  const { hours, alone } = await onSite({ nodes: 1, k3s }, async (lab) => {
-    await installHello(lab)
-    const measured = await measureHours(lab, options)
+  const withHello = <T>(program: readonly string[] | undefined, work: (lab: Lab) => Promise<T>): Promise<T> =>
+    onSite({ nodes: 1, k3s, ...(program && { program }) }, (lab) => installHello(lab).then(() => work(lab)))
+  const measureAlone = (lab: Lab): Promise<Record<'kubernetes', Usage>[]> => {
     process.kill(agentPid(lab.state, lab.hosts[0]!)!, 'SIGSTOP')
-    return {
-      hours: measured,
-      alone: await repeated(runs, () => usageDuring(lab, () => sleep(1_000 * seconds))),
-    }
-  })
-  const before = await onSite({ nodes: 1, k3s, program: [process.execPath, released] }, async (lab) => {
-    await installHello(lab)
-    return measureHours(lab, options)
-  })
+    return repeated(runs, () => sleep(settleMs).then(() => usageDuring(lab, () => sleep(1_000 * seconds))))
+  }
+  // Side by side, because the speed of a shared machine drifts by more than these differ.
+  const [alone, hours, before] = await withHello(undefined, (plain) =>
+    withHello(undefined, (own) =>
+      withHello([process.execPath, released], (old) =>
+        Promise.all([measureAlone(plain), measureHours(own, options), measureHours(old, options)]),
+      ),
+    ),
+  )
   return [
     ...costs.flatMap(({ key, title, unit }): Figure[] => {
       const own = alone.map(({ kubernetes }) => perHour(kubernetes, seconds)[key])
