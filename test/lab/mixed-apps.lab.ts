@@ -1,14 +1,28 @@
 // Proves with the real agent and command line of 0.4.0 that its application runs on when the site is upgraded, takes a release
-// of today, and goes back to its own, with its volume and its secret. Needs root.
+// of today, and goes back to its own, with its volume and its secret. Halfway, each agent gets a release from the other.
+// Needs root.
+import { randomBytes } from 'node:crypto'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, it, onTestFinished } from 'vitest'
+import type { Lab } from '../../src/lab/lab.ts'
 import { labHome } from '../../src/lab/state.ts'
+import { saveImage } from '../support/container-image.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
 import { realK3s } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { checkHello, createFolder, follow, inNotes, succeed, writeHello } from './application/hello.ts'
+import {
+  checkHello,
+  createFolder,
+  ctrImages,
+  folderOf,
+  follow,
+  inNotes,
+  succeed,
+  write,
+  writeHello,
+} from './application/hello.ts'
 import { upgrade } from './application/release-steps.ts'
 import { settled } from './support/disasters.ts'
 import { releasedProgram } from './support/release.ts'
@@ -49,6 +63,8 @@ it(
       await lab.restart(name)
       await settled(lab, hosts, 1)
       await checkHello(lab, '1.0.0')
+      if (name === hosts[0])
+        for (const host of hosts) await spreadFrom(lab, host, `${process.execPath} ${released}`)
     }
     expect(await pods()).toBe(before.pods)
 
@@ -61,3 +77,16 @@ it(
   },
   900_000 * timeFactor,
 )
+
+/** Uploads a release of many chunks to one node. Its image must reach the containerd of both. */
+async function spreadFrom(lab: Lab, entrance: string, muster: string): Promise<void> {
+  const name = `via-${entrance}`
+  write(
+    lab,
+    `${name}/app.yaml`,
+    `{ name: ${name}, version: 1.0.0, images: [{ name: ${name}, archive: image.tar }] }`,
+  )
+  saveImage(join(folderOf(lab), name, 'image.tar'), name, { data: randomBytes(30e6) })
+  await succeed(lab, `${muster} app build ${name}; ${muster} app apply out/${name}-1.0.0.app`, entrance)
+  for (const host of hosts) expect(await succeed(lab, `${ctrImages} list -q`, host)).toContain(name)
+}
