@@ -19,11 +19,15 @@ export function hostMegabytes(lab: Lab): number[] {
     )
     if (forwarders.length === 0 && existsSync(`${host.root}/run/muster/forwarder.pid`))
       throw new Error(`the forwarder of ${host.name} does not run`)
-    const pids = [agentPid(lab.state, host)!, ...forwarders]
-    const pageBytes = bytesIn(proc(process.pid, 'smaps'), 'KernelPageSize')
-    const fileBytes = new Set(pids.flatMap((pid) => filePages(pid, pageBytes))).size * pageBytes
-    return pids.reduce((sum, pid) => sum + bytesIn(proc(pid, 'status'), 'RssAnon'), fileBytes) / 1e6
+    return sharedMegabytes([agentPid(lab.state, host)!, ...forwarders])
   })
+}
+
+/** The resident memory of these processes together. */
+export function sharedMegabytes(pids: readonly number[]): number {
+  const pageBytes = bytesIn(proc(process.pid, 'smaps'), 'KernelPageSize')
+  const fileBytes = new Set(pids.flatMap((pid) => filePages(pid, pageBytes))).size * pageBytes
+  return pids.reduce((sum, pid) => sum + bytesIn(proc(pid, 'status'), 'RssAnon'), fileBytes) / 1e6
 }
 
 /** The resident pages of mapped files, each named by device, inode and position. */

@@ -10,8 +10,8 @@ import type { Lab } from '../../src/lab/lab.ts'
 import { succeed, write } from '../../test/lab/application/hello.ts'
 import { compared, type Figure, repeated } from './figures.ts'
 import { installHello, onSite } from './hello-site.ts'
-import { hostMegabytes } from './memory.ts'
-import { type Usage, usageDuring } from './usage.ts'
+import { hostMegabytes, sharedMegabytes } from './memory.ts'
+import { kubernetesPids, type Usage, usageDuring } from './usage.ts'
 
 export interface RestOptions {
   readonly runs: number
@@ -34,24 +34,20 @@ interface Hour {
 
 /** One node with an application and a volume: against its Kubernetes with the agent stopped, and against a release. */
 export async function measureRest(options: RestOptions, released: string): Promise<readonly Figure[]> {
-  const { runs, seconds, k3s } = options
+  const { k3s } = options
   const withHello = <T>(program: readonly string[] | undefined, work: (lab: Lab) => Promise<T>): Promise<T> =>
     onSite({ nodes: 1, k3s, ...(program && { program }) }, (lab) => installHello(lab).then(() => work(lab)))
-  const measureAlone = (lab: Lab): Promise<Record<'kubernetes', Usage>[]> => {
-    process.kill(agentPid(lab.state, lab.hosts[0]!)!, 'SIGSTOP')
-    return repeated(runs, () => sleep(settleMs).then(() => usageDuring(lab, () => sleep(1_000 * seconds))))
-  }
   // Side by side, because the speed of a shared machine drifts by more than these differ.
   const [alone, hours, before] = await withHello(undefined, (plain) =>
     withHello(undefined, (own) =>
       withHello([process.execPath, released], (old) =>
-        Promise.all([measureAlone(plain), measureHours(own, options), measureHours(old, options)]),
+        Promise.all([measureAlone(plain, options), measureHours(own, options), measureHours(old, options)]),
       ),
     ),
   )
   return [
     ...costs.flatMap(({ key, title, unit }): Figure[] => {
-      const own = alone.map(({ kubernetes }) => perHour(kubernetes, seconds)[key])
+      const own = alone.map(({ kubernetes }) => kubernetes[key])
       const caused = hours.map(
         ({ muster, kubernetes }, run) => muster[key] + Math.max(0, kubernetes[key] - own[run]!),
       )
@@ -72,6 +68,7 @@ export async function measureRest(options: RestOptions, released: string): Promi
       before.map(memoryOf),
       0.85,
     ),
+    { what: '  Kubernetes alone', unit: 'MB', values: alone.map(memoryOf) },
   ]
 }
 
@@ -115,7 +112,17 @@ function measureHours(lab: Lab, { runs, seconds }: RestOptions): Promise<Hour[]>
   })
 }
 
-function memoryOf({ memoryMB }: Hour): number {
+/** Stops the agent for good. */
+function measureAlone(lab: Lab, { runs, seconds }: RestOptions): Promise<Omit<Hour, 'muster'>[]> {
+  process.kill(agentPid(lab.state, lab.hosts[0]!)!, 'SIGSTOP')
+  return repeated(runs, async () => {
+    await sleep(settleMs)
+    const { kubernetes } = await usageDuring(lab, () => sleep(1_000 * seconds))
+    return { kubernetes: perHour(kubernetes, seconds), memoryMB: sharedMegabytes(kubernetesPids(lab)) }
+  })
+}
+
+function memoryOf({ memoryMB }: Pick<Hour, 'memoryMB'>): number {
   return memoryMB
 }
 

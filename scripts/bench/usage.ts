@@ -19,12 +19,10 @@ export async function usageDuring(
   lab: Lab,
   work: () => Promise<unknown>,
 ): Promise<Record<'muster' | 'kubernetes', Usage>> {
-  const processes = lab.hosts
-    .flatMap(({ init }) => descendantsOf(init.pid))
-    .flatMap((pid) => {
-      const [part, before] = [partOf(commandLineOf(pid)), usageOf(pid)]
-      return part === undefined || before === undefined ? [] : { pid, part, before }
-    })
+  const processes = pidsOf(lab).flatMap((pid) => {
+    const [part, before] = [partOf(commandLineOf(pid)), usageOf(pid)]
+    return part === undefined || before === undefined ? [] : { pid, part, before }
+  })
   await work()
   const sums = { muster: { cpuSeconds: 0, writtenMB: 0 }, kubernetes: { cpuSeconds: 0, writtenMB: 0 } }
   for (const { pid, part, before } of processes) {
@@ -36,6 +34,14 @@ export async function usageDuring(
     if (part !== 'forwarder') sum.writtenMB += after.writtenMB - before.writtenMB
   }
   return sums
+}
+
+export function kubernetesPids(lab: Lab): number[] {
+  return pidsOf(lab).filter((pid) => partOf(commandLineOf(pid)) === 'kubernetes')
+}
+
+function pidsOf(lab: Lab): number[] {
+  return lab.hosts.flatMap(({ init }) => descendantsOf(init.pid))
 }
 
 function partOf([program = '', script = '', command, ...rest]: readonly string[]): Part | undefined {
