@@ -8,7 +8,9 @@ import { address4Of } from '../../../src/lab/addresses.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import type { LabHost } from '../../../src/lab/state.ts'
 import { smallBase } from '../../support/small-base.ts'
+import { statuses } from '../../support/site.ts'
 import { timeFactor } from '../../support/time-factor.ts'
+import { hostsOf } from '../support/kubernetes.ts'
 import {
   attempt,
   checkHello,
@@ -92,7 +94,8 @@ export async function upgrade(lab: Lab): Promise<void> {
     await checkHello(lab, '1.1.0')
   })
   assert.deepEqual(answers, ['1.0.0', '1.1.0'])
-  assert.match(await succeed(lab, 'helm list -n hello'), /web\s+hello\s.*deployed\s+web-1\.1\.0/)
+  const [server] = hostsOf(await statuses(lab), 'control-plane')
+  assert.match(await succeed(lab, 'helm list -n hello', server), /web\s+hello\s.*deployed\s+web-1\.1\.0/)
 }
 
 export async function applyBroken(lab: Lab): Promise<void> {
