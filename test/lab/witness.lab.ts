@@ -47,7 +47,14 @@ describe('two machines and a witness', () => {
     await write(lab, 'without-a-server')
     expect((await kube(lab, 'GET', `${leases}/before`)).status).toBe(200)
     await leaderAmong(lab, [survivor])
-    expect(await transferLeadership(lab, survivor, (await etcdStatus(lab, 'h3'))!.memberId)).toBe(true)
+    const { memberId } = (await etcdStatus(lab, 'h3'))!
+    // etcd looks for the new leader once per heartbeat, and the witness may have handed back by then.
+    await eventually(
+      lab,
+      () => 'etcd does not make the witness its leader',
+      60,
+      async () => (await transferLeadership(lab, survivor, memberId)) || undefined,
+    )
     await leaderAmong(lab, [survivor])
     await lab.start(victim)
     expect(await oneEtcd(lab, await whole(lab))).toBe(etcd)
