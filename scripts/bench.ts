@@ -27,9 +27,17 @@ import { measureReflinks } from './bench/reflinks.ts'
 import { measureUplink } from './bench/uplink.ts'
 import { measureVolumes } from './bench/volumes.ts'
 import { type Release, releasedProgram, releasedSource } from '../test/lab/support/release.ts'
+import { type Packages, provideTestTools } from '../test/support/tools.ts'
 
 /** What a site costs, and how fast it moves data. */
 const usual = ['release', 'volumes', 'app-apply', 'rest', 'scale', 'uplink']
+
+/** What a measurement needs besides the tools of the tests. */
+const packages: Readonly<Record<string, Packages>> = {
+  uplink: { socat: 'socat' },
+  overlay: { iperf3: 'iperf3', nebula: 'nebula', 'wireguard-go': 'wireguard-go', 'wireguard-tools': 'wg' },
+  fleet: { rclone: 'rclone' },
+}
 
 const { values: flags } = parseArgs({
   options: {
@@ -55,13 +63,10 @@ const source = `${top}src/cli/main.ts`
 const measurements: Readonly<Record<string, () => Promise<readonly Figure[]> | readonly Figure[]>> = {
   rest: () => measureRest({ runs, seconds, k3s }, previous().bundle),
   scale: () => measureScale({ runs, seconds, k3s }),
-  // Needs docker-registry and socat.
   uplink: () => measureUplink(runs, bundle, k3s),
-  // These two need OpenSSH.
   release: () => overRuns(runs, () => measureRelease(bundle, 2, 1_024 * gigabytes)),
   chunks: async () => [...(await measureChunks(runs, 'lan')), ...(await measureChunks(runs, 'slow'))],
   volumes: () => overRuns(runs, () => measureVolumes(gigabytes, k3s)),
-  // Needs xfsprogs.
   reflinks: () => overRuns(runs, () => measureReflinks(gigabytes)),
   'app-apply': () => measureAppApply(runs, k3s),
   'app-transfer': () => overRuns(runs, () => measureAppTransfer(k3s)),
@@ -69,16 +74,14 @@ const measurements: Readonly<Record<string, () => Promise<readonly Figure[]> | r
     ...(await measureAgentStart(bundle, released('0.3.0'), 4 * runs)),
     measureCommand(bundle, '`muster version`', 4 * runs),
   ],
-  // Needs curl.
   formation: () => measureFormation(runs, bundle),
   large: () => measureLargeSite(bundle, nodes, seconds),
-  // Needs iperf3, nebula, wireguard-go and wireguard-tools. The flag adds a newer wireguard-go.
+  // The flag adds a newer wireguard-go.
   overlay: () => measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']]),
   restarts: () => measureRestarts(runs, bundle),
   address: () => measureAddress(runs, bundle),
   application: () => measureApplication(runs, k3s),
   alerts: () => measureAlerts(runs, bundle),
-  // Needs rclone.
   fleet: () => measureFleet(runs, bundle),
   // These two need a Debian mirror the first time.
   image: () => measureImage(source, previous().source, runs),
@@ -89,6 +92,7 @@ const unknown = flags.only.find((name) => !Object.hasOwn(measurements, name))
 if (unknown !== undefined)
   throw new Error(`there is no measurement ${unknown}, only ${Object.keys(measurements).join(', ')}`)
 
+await provideTestTools(...flags.only.map((name) => packages[name] ?? {}))
 build()
 console.log(machine())
 for (const name of flags.only) {

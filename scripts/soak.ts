@@ -6,6 +6,7 @@ import { MusterClient } from '../src/client/client.ts'
 import { agentPid } from '../src/lab/hosts.ts'
 import type { Lab } from '../src/lab/lab.ts'
 import { checkHello, inNotes, printsSoon, succeed, writeHello } from '../test/lab/application/hello.ts'
+import { provideTestTools } from '../test/support/tools.ts'
 import { installHello, onSite } from './bench/hello-site.ts'
 
 /** By how much the last third of the rounds may exceed the second. In the first, code is loaded and compiled. */
@@ -19,6 +20,7 @@ const { values: flags } = parseArgs({
 })
 if (!/^\d+$/.test(flags.minutes)) throw new Error(`--minutes is a whole number, not ${flags.minutes}`)
 
+await provideTestTools()
 const rounds = await onSite({ nodes: 2, k3s: flags.k3s }, async (lab) => {
   await installHello(lab)
   await printsSoon(lab, `${inNotes} '/busybox seq 1000 >/data/rows; echo written'`, /written/)

@@ -3,11 +3,12 @@ import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { promisify } from 'node:util'
+import { providePodTools } from '../../src/lab/pod-tools.ts'
 import { cacheDirectory } from '../../src/lab/tools.ts'
 import { installDebianPackages } from '../../src/system/debian-packages.ts'
 
 /** Packages, each with a program or a file by which it is recognised. */
-type Packages = Readonly<Record<string, string>>
+export type Packages = Readonly<Record<string, string>>
 
 export const testPackages: Packages = {
   age: 'age',
@@ -85,6 +86,16 @@ export function findProgram(name: string): string | undefined {
     .split(delimiter)
     .map((directory) => join(directory, name))
     .find(existsSync)
+}
+
+/** Installs whatever is missing of the tools that CI needs, and of further packages. */
+export async function provideTestTools(...more: readonly Packages[]): Promise<void> {
+  for (const packages of [testPackages, ...more]) await providePackages(packages)
+  await provideHelm()
+  await provideMinio()
+  await provideNtfy()
+  await provideRestic()
+  await providePodTools(console.log)
 }
 
 /** Installs the packages that are missing. Throws with their names if it cannot. */
