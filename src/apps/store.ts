@@ -34,8 +34,8 @@ export interface Download {
   readonly signal: AbortSignal
   /** From 0 to 1. */
   readonly onProgress?: (share: number) => void
-  /** For a copy that another node has too, and that containerd's is about to replace: it need not reach the disk. */
-  readonly skipsSync?: boolean
+  /** Blobs that need not reach the disk: another node has them too, and containerd's copies are about to replace them. */
+  readonly unsynced?: readonly AppBlob[]
 }
 
 interface Place {
@@ -122,7 +122,7 @@ export class AppStore {
   /** Fetches only the chunks that no other blob has, and resumes an interrupted blob. Throws ERR_APP_DISK, and as `fetch`. */
   async download(
     blobs: readonly AppBlob[],
-    { fetch, signal, onProgress, skipsSync = false }: Download,
+    { fetch, signal, onProgress, unsynced = [] }: Download,
   ): Promise<void> {
     const missing = blobs.filter((blob) => !this.has(blob))
     const total = bytesOf(missing)
@@ -138,7 +138,10 @@ export class AppStore {
       onProgress?.(done / total)
     }
     try {
-      for (const blob of missing) await this.#downloadBlob(blob, read, advance, skipsSync)
+      for (const blob of missing) {
+        const skipsSync = unsynced.some(({ list }) => list === blob.list)
+        await this.#downloadBlob(blob, read, advance, skipsSync)
+      }
     } catch (error) {
       throw isCode(error, 'ENOSPC') ? await this.#full(total) : error
     }
@@ -213,11 +216,19 @@ export class AppStore {
   }
 
   async #scan(): Promise<void> {
-    const lists = new Map<Hash, Uint8Array | undefined>()
-    for (const name of await namesIn(join(this.#directory, 'blobs'))) lists.set(name, await this.find(name))
+    const whole = new Map<Hash, readonly Chunk[]>()
+    for (const list of await namesIn(join(this.#directory, 'blobs'))) {
+      const encoded = await this.find(list)
+      if (encoded === undefined) continue
+      const [path, chunks] = [this.pathOf({ list }), decodeChunks(encoded)]
+      const file = await stat(path).catch(() => undefined)
+      if (file?.size === bytesOf(chunks)) whole.set(list, chunks)
+      // A power cut can leave an unsynced blob short. Its download goes on from there.
+      else await rename(path, await this.#partOf(list)).catch(() => undefined)
+    }
     this.#blobs.clear()
     this.#places = new Map()
-    for (const [name, list] of lists) if (list !== undefined) this.#note(name, decodeChunks(list))
+    for (const [list, chunks] of whole) this.#note(list, chunks)
   }
 
   #note(list: Hash, chunks: readonly Chunk[]): void {

@@ -311,6 +311,30 @@ it('only new chunks travel, also after an interruption, and a damaged blob is fe
   ).rejects.toMatchObject({ code: 'ERR_APP_DISK' })
 })
 
+it('completes a blob that a power cut has left short', async () => {
+  const content = randomBytes(6e6)
+  const site = await newSite()
+  const { release, read } = await openDelivery(await site.release('1', content), {})
+  const blob = blobsOf(release)[0]!
+  const path = site.appStore.pathOf(blob)
+  const complete = async (store: AppStore): Promise<number> => {
+    let bytes = 0
+    const fetch = async (id: string): Promise<Uint8Array> => {
+      const chunk = await read(id)
+      bytes += chunk.length
+      return chunk
+    }
+    await store.download([blob], { fetch, signal })
+    expect(readFileSync(path).equals(content)).toBe(true)
+    return bytes
+  }
+  await complete(site.appStore)
+  for (const left of [0, 4e6]) {
+    truncateSync(path, left)
+    expect(await complete(await AppStore.open(join(path, '../..')))).toBeLessThan(7.1e6 - left)
+  }
+})
+
 it('refuses a release that is truncated, edited or not signed', async () => {
   const path = await (await newSite()).release('1')
   const [whole, { release, read }] = [readFileSync(path, 'latin1'), await openDelivery(path, {})]

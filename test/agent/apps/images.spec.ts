@@ -13,10 +13,8 @@ import { onePass } from '../../support/controllers.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 
 /** All releases use the tag `stable`, and their id is their image's digest. */
-const library = {
-  get: async (id: string) => indexOf('stable', [], { sha256: id, bytes: 0, list: '' }),
-  prune: async () => undefined,
-}
+const index = async (id: string) => indexOf('stable', [], { sha256: id, bytes: 0, list: '' })
+const library = { index, get: index, prune: async () => undefined }
 
 async function newSite() {
   const root = mkdtempSync(join(tmpdir(), 'muster-apps-'))

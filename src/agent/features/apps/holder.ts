@@ -1,7 +1,7 @@
 import { namesInContainerd, repositoryOf } from '../../../apps/image-names.ts'
 import type { AppPorts } from '../../../apps/ports.ts'
 import { releasesInUse } from '../../../apps/record.ts'
-import { type AppRelease, blobsOf, type PlatformImage } from '../../../apps/release.ts'
+import { type AppBlob, type AppRelease, blobsOf, type PlatformImage } from '../../../apps/release.ts'
 import type { AppStore } from '../../../apps/store.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import { hasCode } from '../../../errors/index.ts'
@@ -141,9 +141,11 @@ export class Holder implements Controller {
       pass.progress()
       this.#details.set(id, `${10 * Math.floor(share * 10)} %`)
     }
-    const release = await this.#init.library.get(id, (each) => blobsOf(each, [this.#architecture]), {
+    const { library } = this.#init
+    const images = namesOf(await library.index(id), this.#architecture).map(([, image]) => image)
+    const release = await library.get(id, (each) => blobsOf(each, [this.#architecture]), {
       onProgress,
-      skipsSync: true,
+      unsynced: blobsIn(images),
     })
     if (!release.architectures.includes(this.#architecture))
       throw new Error(`it is not built for ${this.#architecture}`)
@@ -153,7 +155,7 @@ export class Holder implements Controller {
   async #import(id: Hash, missing: ReadonlyMap<string, PlatformImage>): Promise<void> {
     const { images, library, appStore, signal } = this.#init
     if (missing.size === 0) return
-    const blobs = [...new Set(missing.values())].flatMap((image) => [image.manifest, ...image.blobs])
+    const blobs = blobsIn(missing.values())
     this.#details.set(id, 'importing')
     await images.import(missing, library.pathOf, signal).catch(async (error: unknown) => {
       if (!signal.aborted) await library.verify(blobs)
@@ -161,6 +163,10 @@ export class Holder implements Controller {
     })
     for (const blob of blobs) await appStore.share(blob, images.pathOf(blob))
   }
+}
+
+function blobsIn(images: Iterable<PlatformImage>): readonly AppBlob[] {
+  return [...new Set(images)].flatMap(({ manifest, blobs }) => [manifest, ...blobs])
 }
 
 /** A release is checked when it begins to spread, which matters for a rollback, and when it takes over the tags. */
