@@ -36,7 +36,8 @@ export class BoundedDatastore extends MemoryDatastore {
     const name = key.toString()
     const { names, entryBytesMax } = this.#partitionOf(name)
     if (name.length + value.byteLength > entryBytesMax) return key
-    void super.put(key, value)
+    // A copy, because a small value is a view that keeps a whole block of Node's buffer pool alive.
+    void super.put(key, new Uint8Array(value))
     names.delete(name)
     names.set(name, key)
     if (names.size > membersMax) this.#dropOldest(names)

@@ -265,6 +265,12 @@ describe('what libp2p remembers', () => {
     expect(store.get(peer)).toEqual(Uint8Array.of(1))
     expect(store.has(place)).toBe(false)
   })
+
+  it('keeps no more memory alive than the bytes of a value', async () => {
+    const store = new BoundedDatastore(self)
+    store.put(named('/peers/a'), Buffer.alloc(65_536, 7).subarray(10, 12))
+    expect(new Uint8Array((await store.get(named('/peers/a'))).buffer)).toEqual(Uint8Array.of(7, 7))
+  })
 })
 
 describe('refusals', () => {
