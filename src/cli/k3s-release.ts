@@ -114,6 +114,6 @@ async function download(
       done(null, chunk)
     },
   })
-  await pipeline(body, count, createWriteStream(path, { mode: 0o600 }), { signal })
+  await pipeline(body, count, createWriteStream(path, { mode: 0o600, flush: true }), { signal })
   return hash.digest('hex')
 }
