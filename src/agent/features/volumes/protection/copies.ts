@@ -187,7 +187,7 @@ export class Copies {
       sha256(peer.id + catalog.volume)
     const queue = nodes
       .filter(({ id, isLeaving }) => id !== self && !isLeaving)
-      .toSorted((a, b) => rank(a).localeCompare(rank(b)))
+      .toSorted((a, b) => (rank(a) < rank(b) ? -1 : 1))
     let fault: Fault | undefined
     const findHolder = async (): Promise<boolean> => {
       for (let peer = queue.shift(); peer !== undefined; peer = queue.shift()) {
