@@ -65,6 +65,8 @@ async function playRound(lab: Lab, version: string): Promise<void> {
     'muster status --site || true; muster events; muster support bundle.tgz; rm bundle.tgz',
     node,
   )
+  // As from a laptop, where each command is a peer that the node has never seen.
+  await succeed(lab, 'for each in $(seq 15); do muster --host h1.muster.internal get nodes; done', 'h2')
   await checkHello(lab, version)
 }
 
