@@ -1,15 +1,14 @@
 import type { PeerId } from '@libp2p/interface'
 import { MemoryDatastore } from 'datastore-core/memory'
+import { Key } from 'interface-datastore/key'
 import { membersMax } from '../../core/model/limits.ts'
 
 /** Prefix of the names in libp2p's peer store. */
 const peersPrefix = '/peers/'
 
-type Key = Parameters<MemoryDatastore['put']>[0]
-
 /** Entries of one kind, the least recently used first. */
 interface Partition {
-  readonly names: Map<string, Key>
+  readonly names: Set<string>
   /** Limit for a name and its value together. A member chooses both. */
   readonly entryBytesMax: number
 }
@@ -22,9 +21,9 @@ interface Partition {
 export class BoundedDatastore extends MemoryDatastore {
   readonly #self: string
   /** An identify message has up to 8 KiB, and addresses of the last hour are added to it. */
-  readonly #peers: Partition = { names: new Map(), entryBytesMax: 16_384 }
+  readonly #peers: Partition = { names: new Set(), entryBytesMax: 16_384 }
   /** A DHT provider record takes 140 bytes. */
-  readonly #records: Partition = { names: new Map(), entryBytesMax: 512 }
+  readonly #records: Partition = { names: new Set(), entryBytesMax: 512 }
 
   constructor(self: PeerId) {
     super()
@@ -36,10 +35,10 @@ export class BoundedDatastore extends MemoryDatastore {
     const name = key.toString()
     const { names, entryBytesMax } = this.#partitionOf(name)
     if (name.length + value.byteLength > entryBytesMax) return key
-    // A copy, because a small value is a view that keeps a whole block of Node's buffer pool alive.
+    // Keys and values are views, and each would keep a whole block of Node's buffer pool alive.
     void super.put(key, new Uint8Array(value))
     names.delete(name)
-    names.set(name, key)
+    names.add(name)
     if (names.size > membersMax) this.#dropOldest(names)
     return key
   }
@@ -47,7 +46,7 @@ export class BoundedDatastore extends MemoryDatastore {
   override get(key: Key): Uint8Array | Promise<Uint8Array> {
     const name = key.toString()
     const { names } = this.#partitionOf(name)
-    if (names.delete(name)) names.set(name, key)
+    if (names.delete(name)) names.add(name)
     return super.get(key)
   }
 
@@ -61,10 +60,11 @@ export class BoundedDatastore extends MemoryDatastore {
     return name.startsWith(peersPrefix) ? this.#peers : this.#records
   }
 
-  #dropOldest(names: ReadonlyMap<string, Key>): void {
-    for (const [name, key] of names) {
+  #dropOldest(names: ReadonlySet<string>): void {
+    for (const name of names) {
       if (name === this.#self) continue
-      this.delete(key)
+      // Not normalised, or a name that ends in a slash would never go.
+      this.delete(new Key(name, false))
       return
     }
   }

@@ -1,9 +1,13 @@
 // Proves the parts that decide without a network: queues, admission, beacon packets, back-off, what libp2p remembers,
 // refusals, links.
 import { createSecretKey } from 'node:crypto'
+import { setImmediate } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import fc from 'fast-check'
+import { Key } from 'interface-datastore/key'
 import { describe, expect, it } from 'vitest'
 import { admit, decodeHello, encodeHello } from '../../../src/adapters/libp2p/admission.ts'
 import type { AdmissionTerms, FrameStream } from '../../../src/adapters/libp2p/admission.ts'
@@ -241,15 +245,14 @@ describe('the addresses of a member', () => {
 describe('what libp2p remembers', () => {
   const self = peerIdFromPrivateKey(hostKey(key))
   const selfName = `/peers/${self.toCID().toString()}`
-  const named = (name: string): Parameters<BoundedDatastore['put']>[0] =>
-    ({ toString: () => name }) as Parameters<BoundedDatastore['put']>[0]
+  const named = (name: string): Key => new Key(name, false)
 
   it('has an end, which this machine, who is in use, and the records of the DHT outlast', () => {
     const store = new BoundedDatastore(self)
     const lasting = [selfName, '/peers/member', '/dht/provider/place/member'].map(named)
     for (const each of lasting) store.put(each, Uint8Array.of(1))
     for (let i = 0; i < 2 * membersMax; i++) {
-      store.put(named(`/peers/invented ${i}`), Uint8Array.of(1))
+      store.put(named(`/peers/invented ${i}/`), Uint8Array.of(1))
       if (i % 1_000 === 0) void store.get(named('/peers/member'))
     }
     expect(lasting.map((each) => store.has(each))).toEqual([true, true, true])
@@ -266,9 +269,13 @@ describe('what libp2p remembers', () => {
     expect(store.has(place)).toBe(false)
   })
 
-  it('keeps no more memory alive than the bytes of a value', async () => {
+  it('keeps neither a key nor the buffer around a value alive', async () => {
     const store = new BoundedDatastore(self)
-    store.put(named('/peers/a'), Buffer.alloc(65_536, 7).subarray(10, 12))
+    const name = new WeakRef(store.put(named('/peers/a'), Buffer.alloc(65_536, 7).subarray(10, 12)))
+    await setImmediate()
+    setFlagsFromString('--expose-gc')
+    runInNewContext('gc()')
+    expect(name.deref()).toBeUndefined()
     expect(new Uint8Array((await store.get(named('/peers/a'))).buffer)).toEqual(Uint8Array.of(7, 7))
   })
 })
