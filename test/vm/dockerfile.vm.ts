@@ -59,7 +59,14 @@ pyspdxtools -i pulled.spdx.json`)
 
       const config = readFileSync(join(directory, 'site.yaml'), 'utf8')
       await withVms(
-        { name: 'dockerfile', nodes: 1, iso: join(directory, 'site.iso'), config, start: false },
+        {
+          name: 'dockerfile',
+          nodes: 1,
+          iso: join(directory, 'site.iso'),
+          config,
+          memoryMiB: 1_536,
+          start: false,
+        },
         async (lab) => {
           const pulled = (): number =>
             registry.requests().reduce((sum, { method, bytes }) => sum + (method === 'GET' ? bytes : 0), 0)

@@ -4,7 +4,7 @@ import { closeSync, openSync, readSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { hasPower } from '../../src/lab/vm/state.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { mustExec, vmUntil, withVms } from './support/machines.ts'
+import { mustExec, vmExec, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { prepareDisk } from './support/prepared-disk.ts'
 import { becomesGood } from './support/slots.ts'
@@ -22,7 +22,7 @@ it.skipIf(isSkipped)(
       // It is alone, so nobody could certify that it leaves.
       const reset = ['muster', 'reset', '--level', 'erase', '--force', '--timeout', '1s']
       await mustExec(lab, 'm1', reset)
-      await lab.exec('m1', ['systemctl', 'reboot', '--no-block']).catch(() => undefined)
+      await vmExec(lab, 'm1', ['systemctl', 'reboot', '--no-block']).catch(() => undefined)
       await vmUntil(lab, 'the machine is off', 600, () => (hasPower(lab.machines[0]!) ? undefined : true))
       expect(lab.console('m1')).toMatch(/muster: \/dev\/vda is erased; powering off/)
       for (const piece of pieces(disk)) expect(piece.equals(zeroes.subarray(0, piece.length))).toBe(true)

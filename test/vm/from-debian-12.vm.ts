@@ -12,7 +12,7 @@ import { BootPartition } from './support/boot-partition.ts'
 import { isoOf } from './support/images.ts'
 import { withInstalledVms } from './support/installed-lab.ts'
 import { lots } from './support/lots.ts'
-import { mustExec, reached, vmStatuses, vmUntil } from './support/machines.ts'
+import { allStatuses, mustExec, reached, vmUntil } from './support/machines.ts'
 import { NbdServer } from './support/nbd.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { bootImage, DiskRecorder, type RecordedDisk } from './support/recorded-disk.ts'
@@ -56,7 +56,7 @@ it.skipIf(iso === undefined)(
           return slots !== undefined && runningVersion(slots) === '0.2.0' ? true : undefined
         })
         expect(lab.console('m1')).toContain('Debian GNU/Linux 13')
-        expect(lab.console('m1').match(/this boot is not good: k3s: k3s was ready before/g)).toHaveLength(3)
+        expect(lab.console('m1').match(/this boot is not good: .*k3s: k3s was ready before/g)).toHaveLength(3)
         expect(await describe(lab)).toEqual(before)
 
         expect(await upgrade(lab, 'm1', 'a')).toMatchObject({ code: 0 })
@@ -101,7 +101,7 @@ async function shell(lab: VmLab, line: string): Promise<string> {
 /** Waits until k3s is ready. */
 async function describe(lab: VmLab): Promise<object> {
   await reached(lab, 'ready', 300)
-  const status = (await vmStatuses(lab)).get('m1')!
+  const status = (await allStatuses(lab)).get('m1')!
   const found = {
     debian: await shell(lab, 'cut -d. -f1 /etc/debian_version'),
     loader: await shell(

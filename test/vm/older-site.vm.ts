@@ -11,7 +11,7 @@ import { rolesOf } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { isoOf, versionOf } from './support/images.ts'
 import { withInstalledVms } from './support/installed-lab.ts'
-import { reached, vmStatuses } from './support/machines.ts'
+import { allStatuses, reached, vmExec } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { electionSecondsMax, longestSilence, observers } from './support/observer.ts'
 import { releasedSource } from '../lab/support/release.ts'
@@ -37,7 +37,7 @@ it.skipIf(iso === undefined)(
     try {
       const test = async (lab: VmLab): Promise<void> => {
         await reached(lab, 'ready', 600)
-        const roles = rolesOf(await vmStatuses(lab))
+        const roles = rolesOf(await allStatuses(lab))
         const byHand = 'muster upgrade --source dir:/run/upgrade/muster'
         expect(await withMedia(lab, 'm1', 'a', byHand)).toMatchObject({ code: 0 })
         await restart(lab, 'm1')
@@ -50,7 +50,9 @@ it.skipIf(iso === undefined)(
           ['login', loginKey],
         ] as const) {
           const keep = ['sh', '-c', `umask 077; cat >/config/${name}.key`]
-          expect(await lab.exec('m1', keep, { input: readFileSync(path, 'utf8') })).toMatchObject({ code: 0 })
+          expect(await vmExec(lab, 'm1', keep, { input: readFileSync(path, 'utf8') })).toMatchObject({
+            code: 0,
+          })
         }
         const orderedAt = Math.round(Date.now() / 1_000)
         const order =
@@ -61,7 +63,7 @@ it.skipIf(iso === undefined)(
         process.stdout.write(said)
         expect({ code, said }).toMatchObject({ code: 0 })
         for (const name of names) expect(runningVersion(await readSlots(lab, name))).toBe(versionOf('a'))
-        const after = await vmStatuses(lab)
+        const after = await allStatuses(lab)
         expect([...after.values()].map(({ plan }) => plan?.level)).toEqual(names.map(() => levelMax))
         expect(rolesOf(after)).toEqual(roles)
         const doneAt = Math.round(Date.now() / 1_000)

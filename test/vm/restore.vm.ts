@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { timeFactor } from '../support/time-factor.ts'
 import { isoOf } from './support/images.ts'
 import { withInstalledVms } from './support/installed-lab.ts'
-import { mustExec, reached } from './support/machines.ts'
+import { mustExec, reached, vmExec } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { becomesGood } from './support/slots.ts'
 
@@ -20,7 +20,7 @@ it.skipIf(isSkipped)(
       await becomesGood(lab, 'm1', 'a', 1)
       await reached(lab, 'active', 300)
       const input = readFileSync(join(lab.state.directory, 'operator.key'), 'utf8')
-      await lab.exec('m1', ['sh', '-c', 'umask 077; cat >/run/operator.key'], { input })
+      await vmExec(lab, 'm1', ['sh', '-c', 'umask 077; cat >/run/operator.key'], { input })
       const before = await shell(`cat ${ca}`)
       await shell('muster backup /run/site.age')
       const restored = await shell('muster restore /run/site.age --rekey --key /run/operator.key --yes 2>&1')

@@ -20,7 +20,7 @@ import { createInstaller } from '../../src/os/wiring/installer.ts'
 import { reapAfterThisProcess } from '../support/reaper.ts'
 import { watchConsole } from './support/console.ts'
 import { isoOf, keysOf, type VariantName, versionOf } from './support/images.ts'
-import { mustExec, patienceMs, reached, vmStatuses, vmUntil } from './support/machines.ts'
+import { mustExec, patienceMs, reached, vmExec, vmStatuses, vmUntil } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { readSlots, restart, runningVersion, upgrade, withMedia } from './support/slots.ts'
 
@@ -82,7 +82,7 @@ describe.skipIf(isSkipped)(`a machine with Secure Boot and a TPM${skipNote}`, ()
     await lab.pause('m1')
     const script = `umask 077; cat >/run/operator.key; muster recovery-key ${host} --key /run/operator.key`
     const input = readFileSync(inLab('operator.key'), 'utf8')
-    const asked = await lab.exec(second, ['sh', '-ec', script], { input, silenceMs: patienceMs(lab, 20) })
+    const asked = await vmExec(lab, second, ['sh', '-ec', script], { input })
     await lab.resume('m1')
     await lab.cut(second)
     expect(asked).toMatchObject({ code: 0, stdout: `${key}\n` })
@@ -107,7 +107,9 @@ fsfreeze --freeze /persist; fsfreeze --unfreeze /persist
 cryptsetup open --readonly --key-file /run/recovery $(losetup -rf --show /dev/vda6) copy
 mkdir /run/copy; mount -t xfs -o ro,norecovery,nouuid /dev/mapper/copy /run/copy
 cat /run/copy/opt/local-path-provisioner/text; umount /run/copy; cryptsetup close copy; losetup -D`
-    expect(await lab.exec('m1', ['sh', '-ec', script], { input })).toMatchObject({ stdout: `${planted}\n` })
+    expect(await vmExec(lab, 'm1', ['sh', '-ec', script], { input })).toMatchObject({
+      stdout: `${planted}\n`,
+    })
   })
 
   it('refuses an image of another signer before a byte is written', async () => {
@@ -139,6 +141,7 @@ cat /run/copy/opt/local-path-provisioner/text; umount /run/copy; cryptsetup clos
     expect(said.match(/Kernel panic - not syncing/g)).toHaveLength(3)
     expect(said.match(new RegExp(isUnlocked, 'g'))).toHaveLength(4)
     expect(said).toContain('the previous Secure Boot keys are removed')
+    await answers()
     expect(runningVersion(await readSlots(lab, 'm1'))).toBe(versionOf('signed-next'))
     const lists = Buffer.from(
       await shell('cd /sys/firmware/efi/efivars; cat PK-* KEK-* db-* | base64'),

@@ -13,7 +13,7 @@ import { createNetLab } from '../support/netns.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { isoOf, versionOf } from './support/images.ts'
 import { LanLaptop } from './support/lan-laptop.ts'
-import { mustExec, vmUntil, withVms } from './support/machines.ts'
+import { mustExec, reached, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 const windows = `label: gpt
@@ -57,6 +57,8 @@ it.skipIf(isSkipped)(
       await Promise.all([laptop.run('cd shop; muster kubeconfig --wait'), confirm()])
 
       const check = async (version: string): Promise<void> => {
+        // `kubeconfig --wait` does not wait long for a worker.
+        await reached(lab, 'ready', 360)
         // The double of k3s has no API discovery.
         const nodes = await laptop.run('kubectl get --raw /api/v1/nodes')
         for (const name of machines) {

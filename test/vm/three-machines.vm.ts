@@ -6,9 +6,8 @@ import type { Finished } from '../../src/lab/run.ts'
 import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
 import { oneEtcdAt } from '../lab/support/etcd.ts'
 import { rolesOf, type Said, silentPairs } from '../support/site.ts'
-import { timeFactor } from '../support/time-factor.ts'
 import { isoOf } from './support/images.ts'
-import { etcdSiteOf, mustExec, reached, vmStatuses, vmUntil, withVms } from './support/machines.ts'
+import { etcdSiteOf, mustExec, reached, vmExec, vmStatuses, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 const names = ['m1', 'm2', 'm3']
@@ -25,8 +24,8 @@ it.skipIf(isSkipped)(
       report('active', startedAt)
       const before = await threeServers(lab)
       report('three voters', startedAt)
-      expect(await silentPairs(lab, before)).toEqual([])
-      const etcd = await oneEtcdAt(etcdSiteOf(lab), before, 600 * timeFactor)
+      expect(await silentPairs(etcdSiteOf(lab), before)).toEqual([])
+      const etcd = await oneEtcdAt(etcdSiteOf(lab), before, 600)
       await expectInstalled(lab, 2)
 
       await lab.cutAll()
@@ -40,13 +39,13 @@ it.skipIf(isSkipped)(
       expect([...after.values()].map(({ plan }) => plan?.generation)).toEqual(
         [...before.values()].map(({ plan }) => plan?.generation),
       )
-      expect(await oneEtcdAt(etcdSiteOf(lab), after, 600 * timeFactor)).toBe(etcd)
-      expect(await silentPairs(lab, after)).toEqual([])
+      expect(await oneEtcdAt(etcdSiteOf(lab), after, 600)).toBe(etcd)
+      expect(await silentPairs(etcdSiteOf(lab), after)).toEqual([])
       // The ISO was in the drive all the time, and the disk was booted.
       await expectInstalled(lab, 3)
 
       const address = after.get('m2')?.assignment?.address4 ?? ''
-      const ping = (): Promise<Finished> => lab.exec('m1', ['ping', '-c1', '-W5', address])
+      const ping = (): Promise<Finished> => vmExec(lab, 'm1', ['ping', '-c1', '-W5', address])
       await lab.partition({ left: ['m1'], right: ['m2', 'm3'], direction: 'both' })
       expect((await ping()).code).toBe(1)
       await lab.heal()

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { injectConfig } from '../../../src/os/image/inject.ts'
+import type { Finished } from '../../../src/lab/run.ts'
 import type { MachineObservation, VmGoal } from '../../../src/lab/vm/observe.ts'
 import type { VmOptions } from '../../../src/lab/vm/up.ts'
 import { vmDefaults } from '../../../src/lab/vm/up.ts'
@@ -77,6 +78,28 @@ export async function vmStatuses(lab: VmLab): Promise<Said> {
   )
 }
 
+/** The same, once every machine has answered. */
+export function allStatuses(lab: VmLab): Promise<Said> {
+  return vmUntil(lab, 'every agent answers', 120, async () => {
+    const said = await vmStatuses(lab)
+    return said.size === lab.machines.length ? said : undefined
+  })
+}
+
+/** Runs a command with time-outs that suit this machine's speed. */
+export function vmExec(
+  lab: VmLab,
+  machine: string,
+  command: readonly string[],
+  { seconds = 120, ...more }: { seconds?: number; input?: string } = {},
+): Promise<Finished> {
+  return lab.exec(machine, command, {
+    timeoutMs: patienceMs(lab, seconds),
+    silenceMs: patienceMs(lab, 20),
+    ...more,
+  })
+}
+
 /** Runs a command that must succeed, and returns its output. */
 export async function mustExec(
   lab: VmLab,
@@ -84,8 +107,7 @@ export async function mustExec(
   command: readonly string[],
   seconds = 120,
 ): Promise<string> {
-  const patience = { timeoutMs: patienceMs(lab, seconds), silenceMs: patienceMs(lab, 20) }
-  const { code, stdout, stderr } = await lab.exec(machine, command, patience)
+  const { code, stdout, stderr } = await vmExec(lab, machine, command, { seconds })
   if (code !== 0) throw new Error(`${machine}: ${command.join(' ')}: exit ${code}: ${stderr || stdout}`)
   return stdout
 }
@@ -95,8 +117,9 @@ export function etcdSiteOf(lab: VmLab): EtcdSite {
   const program = readFileSync(etcdProbe, 'utf8')
   return {
     switchedOn: () => lab.machines.filter(hasPower).map(({ name }) => name),
-    exec: (host, command) => lab.exec(host, command),
-    probe: (host) => lab.exec(host, ['node', '--input-type=module-typescript', '-', '/'], { input: program }),
+    exec: (host, command) => vmExec(lab, host, command),
+    probe: (host) =>
+      vmExec(lab, host, ['node', '--input-type=module-typescript', '-', '/'], { input: program }),
   }
 }
 

@@ -2,7 +2,7 @@ import type { SlotStatus } from '../../../src/os/model/slots.ts'
 import { readConsole, viewConsole } from '../../../src/lab/vm/stage.ts'
 import type { VmLab } from '../../../src/lab/vm/vm-lab.ts'
 import { isoOf, type VariantName, versionOf } from './images.ts'
-import { mustExec, patienceMs, vmUntil } from './machines.ts'
+import { mustExec, vmExec, vmUntil } from './machines.ts'
 
 /** What `muster slots` prints on a machine. */
 export interface SlotsAnswer {
@@ -48,7 +48,7 @@ export async function becomesGood(
 
 /** Restarts a machine as an administrator does. It may not answer any more, so callers have to count its boots. */
 export async function restart(lab: VmLab, machine: string): Promise<void> {
-  await lab.exec(machine, ['systemctl', 'reboot', '--no-block']).catch(() => undefined)
+  await vmExec(lab, machine, ['systemctl', 'reboot', '--no-block']).catch(() => undefined)
 }
 
 /** Inserts the ISO of another image and upgrades from it, without a restart. Returns what was printed. */
@@ -80,10 +80,6 @@ until dev=$(for d in /dev/sr*; do [ "$(dd if=$d bs=2048 skip=16 count=1 2>/dev/n
   umount /run/upgrade; done) && [ -n "$dev" ]; do n=$((n+1)); [ $n -lt 60 ]; sleep 0.5; done
 ${command}
 umount /run/upgrade`
-  const { code, stdout, stderr } = await lab.exec(machine, ['sh', '-c', script], {
-    timeoutMs: patienceMs(lab, seconds),
-    // An emulated machine that writes an image beside etcd is slow to answer.
-    silenceMs: patienceMs(lab, 20),
-  })
+  const { code, stdout, stderr } = await vmExec(lab, machine, ['sh', '-c', script], { seconds })
   return { code, said: stdout + stderr }
 }
