@@ -9,6 +9,9 @@ import type { CallRoute, RequestOf, ResponseOf, Route, StreamRoute } from './rou
 /** The largest response that is accepted. A plan of 1000 nodes with its reasons is under 1 MiB. */
 const responseBytesMax = 16 * 1024 * 1024
 
+/** A stopped agent refuses the connection at once. A silent one is mostly slow, or waits up to 45 s for its slowest peer. */
+export const silenceMsMax = 60_000
+
 /** An error response of an agent. It has the same `code`, `hint` and `exitCode` as a `MusterError`. */
 export class AgentError extends Error {
   override readonly name = 'AgentError'
@@ -37,7 +40,7 @@ export type AgentSocket = string | RemoteSocket
 
 export interface CallOptions {
   readonly signal?: AbortSignal
-  /** The agent counts as unreachable after this much silence. Default: 10 s. */
+  /** The agent counts as unreachable after this much silence. Default: a minute. */
   readonly timeoutMs?: number
 }
 
@@ -98,7 +101,7 @@ export async function callAgent<T>(
   body?: object,
   options: CallOptions = {},
 ): Promise<T> {
-  const { signal, timeoutMs = 10_000 } = options
+  const { signal, timeoutMs = silenceMsMax } = options
   const response = await send(socket, {
     method,
     path,

@@ -8,8 +8,8 @@ import type { KeyFile } from './operator.ts'
 import type { Destination } from './ssh/destination.ts'
 import type { ClientEvent, RequestOptions, SigningReview, WarningCode } from './types.ts'
 
-/** For the list of backups, the agent waits up to 45 s for its slowest peer. */
-const slowPeersMs = 60_000
+/** An agent that has not responded after this long is reported as slow. */
+export const slowAfterMs = 10_000
 
 /** What all calls of one client share. */
 export interface Connection {
@@ -53,13 +53,18 @@ export class Session implements Connection {
     route: R,
     ...[request]: RequestOf<R> extends undefined ? [] : [RequestOf<R>]
   ): Promise<ResponseOf<R>> {
-    const { signal } = this
+    const { socket, signal } = this
     signal.throwIfAborted()
+    const call = callRoute<CallRoute>(socket, route, request, { signal })
     try {
-      return await callRoute<CallRoute>(this.socket, route, request, {
-        signal,
-        ...(route === 'GET /v1/backups' && { timeoutMs: slowPeersMs }),
-      })
+      // A remote call may be waiting at a prompt of ssh, which no message should disturb.
+      if (typeof socket === 'string' && (await isSlow(call)))
+        this.emit({
+          type: 'waiting',
+          message: `waiting for the agent at ${socket} to respond`,
+          status: undefined,
+        })
+      return await call
     } catch (error) {
       signal.throwIfAborted()
       throw error
@@ -112,4 +117,10 @@ export function conflict(): MusterError {
   return new MusterError('ERR_ORDER_REFUSED', {
     detail: 'it conflicts with a concurrent change; retry the command',
   })
+}
+
+function isSlow(call: Promise<unknown>): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>()
+  const timer = setTimeout(resolve, slowAfterMs, true)
+  return Promise.race([promise, call.then(() => false)]).finally(() => clearTimeout(timer))
 }

@@ -73,7 +73,7 @@ export interface NamedNode {
 export type ClientEvent =
   /** Something that the operator should know. The call continues. */
   | { readonly type: 'warning'; readonly code: WarningCode; readonly message: string }
-  /** The goal is not reached yet. `status` is undefined while the agent is unreachable. */
+  /** The goal is not reached yet, or the agent is slow. `status` is undefined while the agent does not respond. */
   | { readonly type: 'waiting'; readonly message: string; readonly status: StatusResource | undefined }
   /** The agent is unreachable, and the call retries. */
   | { readonly type: 'unreachable'; readonly error: MusterError }

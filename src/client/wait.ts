@@ -1,9 +1,9 @@
-import { streamRoute } from '../api/call.ts'
+import { callRoute, silenceMsMax, streamRoute } from '../api/call.ts'
 import type { StatusResource } from '../api/resources.ts'
 import { MusterError, usage } from '../errors/index.ts'
 import { parseGoal, waitingLine } from './goals.ts'
 import { didYouMean } from './input.ts'
-import type { Session } from './session.ts'
+import { type Session, slowAfterMs } from './session.ts'
 import type { WaitOptions } from './types.ts'
 
 const pollIntervalMs = 500
@@ -11,7 +11,7 @@ const reconnectAfterMs = 1_000
 
 /** What ssh reports while a machine boots or its sshd restarts. Waiting does not help against a wrong name, login or host key. */
 const passingSshFailure =
-  /connection (refused|reset|closed)|closed by remote|timed out|no route|unreachable|host is down|broken pipe|booting up/i
+  /connection (refused|reset|closed)|closed by remote|timed out|not responding|no route|unreachable|host is down|broken pipe|booting up/i
 
 /** Throws ERR_TIMEOUT with what is still missing. */
 export async function waitFor(
@@ -26,12 +26,13 @@ export async function waitFor(
     let status: StatusResource | undefined
     let awaited: string
     try {
-      status = await session.call('GET /v1/status')
+      status = await readStatus(session, giveUpAt - performance.now())
       refuseUnknownCondition(goal, status)
       if (isReached(status)) return status
       const [first] = status.waiting
       awaited = first === undefined ? `${goal}, in phase ${status.phase}` : waitingLine(first, status.now)
     } catch (error) {
+      session.signal.throwIfAborted()
       // The agent may be starting: wait for it too.
       if (!isUnreachable(error)) throw error
       const { path, host, detail } = error.details
@@ -51,6 +52,13 @@ export async function waitFor(
     }
     await session.sleep(pollIntervalMs)
   }
+}
+
+/** An agent that hangs does not hold the caller long beyond its time-out. */
+function readStatus(session: Session, leftMs: number): Promise<StatusResource> {
+  if (leftMs >= silenceMsMax) return session.call('GET /v1/status')
+  const options = { signal: session.signal, timeoutMs: Math.max(leftMs, slowAfterMs) }
+  return callRoute(session.socket, 'GET /v1/status', undefined, options)
 }
 
 /** Reconnects whenever the agent stops, and ends only by throwing. */

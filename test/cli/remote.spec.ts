@@ -167,6 +167,7 @@ describe('a command about an agent', () => {
 
   it.each([
     ['kex_exchange_identification: read: Connection reset by peer', 0],
+    ['Timeout, server far not responding.', 0],
     ['admin@far: Permission denied (publickey).', 1],
   ])('is waited for only if that can help: %s', async (failure, code) => {
     agent.answer({ '/v1/status': statusFixture({ phase: 'overlay' }) })

@@ -8,18 +8,18 @@ import { MusterError, usage } from '../../errors/index.ts'
 import type { Invocation } from '../command.ts'
 import { lossText } from './text.ts'
 
-/** Every machine gets time to answer, since two may have one name. */
-const [searchMsMin, searchMsMax] = [2_000, 15_000]
+/** Every machine gets time to answer, since two may have one name. With a slow one, a handshake can take 25 s and a request 20. */
+const [searchMsMin, searchMsMax] = [2_000, 60_000]
 const pollMs = 500
 const discardMs = 100
 
 /** `muster install confirm`. Throws ERR_ERASE. */
 export async function confirmInstall(invocation: Invocation, watch: MachineWatch): Promise<void> {
-  const { words, flags, terminal, signal } = invocation
+  const { words, flags, terminal } = invocation
   const [name = ''] = words
   if (!flags.isSet('yes') && terminal.stdin.isTTY !== true)
     throw usage('cannot ask for confirmation without a terminal: pass --yes')
-  const machine = await findMachine(watch, name, signal)
+  const machine = await findMachine(invocation, watch, name)
   if (machine.erasable.length === 0)
     throw new MusterError('ERR_ERASE', {
       name,
@@ -35,7 +35,12 @@ export async function confirmInstall(invocation: Invocation, watch: MachineWatch
   terminal.stderr.write(`${machine.name} is installing to ${disk.path}.\n`)
 }
 
-async function findMachine(watch: MachineWatch, name: string, signal: AbortSignal): Promise<MachineItem> {
+async function findMachine(
+  { terminal, signal }: Invocation,
+  watch: MachineWatch,
+  name: string,
+): Promise<MachineItem> {
+  terminal.stderr.write(`Looking for ${name} on the network, for up to a minute.\n`)
   await watch.pollInstallers()
   for (const startedAt = performance.now(); ;) {
     await sleep(pollMs)

@@ -216,7 +216,7 @@ async function handIn(
   const { socket, signal } = session
   for (let tries = 1; ; tries++) {
     try {
-      return (await callRoute(socket, 'POST /v1/apps', body, { signal, timeoutMs: 60_000 })).items[0]!
+      return (await callRoute(socket, 'POST /v1/apps', body, { signal })).items[0]!
     } catch (error) {
       if (tries === submitTriesMax || !hasCode(error, 'ERR_NOT_READY', 'ERR_APP_BUSY')) throw error
     }

@@ -14,13 +14,13 @@ const appliedWithinMs = 10_000
 /** How often the agent is polled while it responds, and while it does not. */
 const [pollIntervalMs, retryIntervalMs] = [500, 2_000]
 
-/** The node that the client talks to reboots too. If it is unreachable for this long, it will not recover. */
-const unreachableMsMax = 900_000
-
 /** An agent that has just started does not see all nodes yet. A node that stays silent for this long is offline. */
 const silentNodeMs = 15_000
 
-/** A node that hangs with an image gets three boots of ten minutes each. After that, it will not recover. */
+/**
+ * A node that hangs with an image gets three boots of ten minutes each. After that, it will not recover.
+ * That includes the node that the client talks to.
+ */
 const hungNodeMs = 1_800_000
 
 /** A request that the cluster has received. */
@@ -83,7 +83,7 @@ export async function followRollout(
     const askedAt = performance.now()
     const rollout = await readRollout(session).catch((error: unknown) => {
       const isRebooting = error instanceof MusterError && hasCode(error, 'ERR_AGENT_UNREACHABLE', 'ERR_SSH')
-      if (!isRebooting || performance.now() - respondedAt > unreachableMsMax) throw error
+      if (!isRebooting || performance.now() - respondedAt > hungNodeMs) throw error
       session.emit({ type: 'unreachable', error })
       return undefined
     })

@@ -13,8 +13,8 @@ export interface ScriptResult {
   readonly stderr: string
 }
 
-/** A rebooting machine does not respond, so give up early and let the caller retry. */
-const options: readonly string[] = ['RequestTTY=no', 'LogLevel=ERROR', 'ConnectTimeout=20']
+/** A rebooting machine does not respond, so give up and let the caller retry. */
+const options: readonly string[] = ['RequestTTY=no', 'LogLevel=ERROR', 'ConnectTimeout=60']
 
 /**
  * Runs a shell script as root on a remote machine, and collects its output.
