@@ -101,6 +101,15 @@ describe('the source of a recovery', () => {
   }
 
   it.each([
+    ['working servers', { isReady: true }, []],
+    ['equal databases', database(50), []],
+    ['servers, although the other has the backup', {}, [backup(7, { holders: [idOf('a')] })]],
+  ])('is on the only voter of two %s', (_, state, backups) => {
+    const site = siteOf([node('a', state), node('b', state)], { voters: [idOf('b')] })
+    expect(newestSource(site, backups).first.name).toBe('b')
+  })
+
+  it.each([
     ['a database that is as new as the backups', majorityLost, [backup(49), backup(50)], 'database on a'],
     ['a newer backup, for a server to restore', majorityLost, [backup(49), backup(51)], 'backup 51 on a'],
     ['never a pinned backup', majorityLost, [backup(90, { isPinned: true })], 'database on a'],

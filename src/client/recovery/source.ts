@@ -31,10 +31,12 @@ export function newestSource(site: RecoveryResource, backups: readonly BackupIte
   )
 }
 
-/** The node that restores a backup: a server if there is one, and one that has the backup. Throws ERR_RECOVERY_REFUSED. */
+/** The node that restores a backup: preferably a server, then the only voter, then one that has it. Throws ERR_RECOVERY_REFUSED. */
 export function firstServerOf(site: RecoveryResource, holders: readonly NodeId[]): RecoveryNode {
   const rank = ({ role, nodeId }: RecoveryNode): number =>
-    (role === 'control-plane' ? 0 : 2) + (holders.includes(nodeId) ? 0 : 1)
+    (role === 'control-plane' ? 0 : 4) +
+    (isOnlyVoter(site, nodeId) ? 0 : 2) +
+    (holders.includes(nodeId) ? 0 : 1)
   const [first] = candidatesOf(site).toSorted((a, b) => rank(a) - rank(b))
   if (first !== undefined) return first
   throw refused(
@@ -43,9 +45,16 @@ export function firstServerOf(site: RecoveryResource, holders: readonly NodeId[]
   )
 }
 
-/** In the order of their ids, so that two operators choose the same one. */
+/** Of two servers, only the one that restores stays a server. If the other were the voter, the site would depend on both. */
+function isOnlyVoter({ voters }: RecoveryResource, id: NodeId): boolean {
+  return voters.length === 1 && voters[0] === id
+}
+
+/** The only voter first, and otherwise in the order of their ids, so that two operators choose the same one. */
 function candidatesOf(site: RecoveryResource): readonly RecoveryNode[] {
-  return site.items.filter((node) => isHere(site, node) && node.canServe && node.k3sVersion !== '')
+  return site.items
+    .filter((node) => isHere(site, node) && node.canServe && node.k3sVersion !== '')
+    .toSorted((a, b) => Number(isOnlyVoter(site, b.nodeId)) - Number(isOnlyVoter(site, a.nodeId)))
 }
 
 type Position = Pick<BackupItem, 'epoch' | 'revision'>
