@@ -73,7 +73,7 @@ const methodsIntroduction = `## Methods
 \`new MusterClient(options)\` takes [\`ClientOptions\`](#clientoptions). The last argument of every method takes \`signal\` and
 \`onEvent\` ([\`RequestOptions\`](#requestoptions), [\`ClientEvent\`](#clientevent)). A call rejects with a \`MusterError\`, or
 with an \`AgentError\` if the agent refuses it. Both have a stable \`code\` ([errors.md](errors.md)) and a \`hint\`. The client
-never prints, prompts or exits. A call fails at once if the agent is not running, and waits at least a minute for a slow one.`
+never prints, prompts or exits. A call fails immediately if the agent is not running, and waits at least a minute for a slow one.`
 
 const routesIntroduction = `## HTTP routes
 
