@@ -27,7 +27,7 @@ beforeAll(async () => {
 })
 afterAll(() => rmSync(directory, { recursive: true }))
 
-it.each(['docs/getting-started/first-application.md', 'docs/guides/machine.md', 'docs/guides/kubectl.md'])(
+it.each(['docs/guides/manifests.md', 'docs/guides/machine.md', 'docs/guides/kubectl.md'])(
   '%s',
   async (page) => {
     const examples = examplesOf(page)
