@@ -1,11 +1,17 @@
 import { flagsOf } from '../../src/cli/arguments.ts'
 import { agentFlags, type Command, type Flag, hostFlag, outputFlag, rootFlag } from '../../src/cli/command.ts'
 import { sections } from '../../src/cli/commands.ts'
-import { describe, spell } from '../../src/cli/help.ts'
+import { describe, flagListsOf, spell } from '../../src/cli/help.ts'
+import { signingFlags } from '../../src/cli/operator-key.ts'
 import { aliasesOf, exitCodes, usageOf, visibleSections } from './reference.ts'
 
 /** Flags that many commands share. The page describes them once, and each command only names those that it takes. */
-const commonFlags: Readonly<Record<string, Flag>> = { host: hostFlag, ...outputFlag, ...agentFlags }
+const commonFlags: Readonly<Record<string, Flag>> = {
+  ...signingFlags,
+  host: hostFlag,
+  ...outputFlag,
+  ...agentFlags,
+}
 const common: ReadonlySet<Flag> = new Set([...Object.values(commonFlags), rootFlag.root])
 
 /** docs/reference/cli.md, from the command registry. */
@@ -28,18 +34,22 @@ export function cliPage(): string {
 }
 
 function commandBlocks(command: Command): readonly string[] {
-  const flags = Object.entries(flagsOf(command)).filter(([name]) => name !== 'help')
-  const own = flags.filter(([, flag]) => !common.has(flag))
-  const shared = flags.filter(([, flag]) => common.has(flag)).map(([name]) => `--${name}`)
+  const tables = flagListsOf(command).flatMap(({ group, flags }) => {
+    const own = flags.filter(([name, flag]) => name !== 'help' && !common.has(flag))
+    return own.length === 0 ? [] : [group === undefined ? '' : `**${group}**`, flagTable(own)]
+  })
+  const shared = Object.entries(flagsOf(command))
+    .filter(([, flag]) => common.has(flag))
+    .map(([name, { aliases }]) => `--${aliases?.[0] ?? name}`)
   return [
     `### muster ${command.path.join(' ')}`,
     `${prose(command.summary)}.`,
     `Usage: \`${usageOf(command)}\``,
     codeList('Alias', aliasesOf(command)),
-    prose(command.description ?? ''),
-    own.length === 0 ? '' : flagTable(own),
-    codeList('Common flags', shared),
     ['```sh', ...command.examples, '```'].join('\n'),
+    prose(command.description ?? ''),
+    ...tables,
+    codeList('Common flags', shared),
   ].filter((block) => block !== '')
 }
 

@@ -1,7 +1,6 @@
-import { flagsOf } from '../../src/cli/arguments.ts'
 import type { Command } from '../../src/cli/command.ts'
 import type { Section } from '../../src/cli/commands.ts'
-import { callOf, describe, spell } from '../../src/cli/help.ts'
+import { callOf, describe, flagListsOf, spell } from '../../src/cli/help.ts'
 import { aliasesOf, exitCodes, usageOf, visibleSections } from '../docs/reference.ts'
 
 /** Manual pages, by name without the section: `muster` lists the commands, and each has a page such as `muster-spec-set`. */
@@ -43,15 +42,16 @@ function commandPage(command: Command, version: string): string {
     '.SH SYNOPSIS',
     `.B ${escaped(usageOf(command))}`,
     ...(aliases === '' ? [] : ['.PP', escaped(`Alias: ${aliases}`)]),
-    ...(command.description === undefined ? [] : ['.SH DESCRIPTION', escaped(command.description)]),
-    '.SH OPTIONS',
-    ...Object.entries(flagsOf(command)).flatMap(([name, flag]) =>
-      entry(spell(name, flag).trim(), describe(flag)),
-    ),
     '.SH EXAMPLES',
     '.nf',
     ...command.examples.map((example) => escaped(example)),
     '.fi',
+    ...(command.description === undefined ? [] : ['.SH DESCRIPTION', escaped(command.description)]),
+    '.SH OPTIONS',
+    ...flagListsOf(command).flatMap(({ group, flags }) => [
+      ...(group === undefined ? [] : [`.SS ${escaped(group)}`]),
+      ...flags.flatMap(([name, flag]) => entry(spell(name, flag).trim(), describe(flag))),
+    ]),
     '.SH SEE ALSO',
     '.BR muster (1)',
   ])

@@ -15,7 +15,7 @@ export interface ParsedCommand {
 }
 
 /** Flag of every command. */
-const helpFlag: Flag = { type: 'boolean', short: 'h', summary: 'show this help' }
+const helpFlag: Flag = { group: 'General', type: 'boolean', short: 'h', summary: 'show this help' }
 
 /** All flags of a command, `--help` included. */
 export function flagsOf(command: Command): Readonly<Record<string, Flag>> {

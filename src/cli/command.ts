@@ -3,11 +3,39 @@ import type { ExitCode } from '../errors/index.ts'
 
 // Commands as data: the parser, the help and the completion scripts are derived from it.
 
+/** The headings under which the help lists flags, in this order, after a command's everyday flags. */
+export const flagGroups = [
+  'Installation',
+  'Existing files and keys',
+  'Image contents',
+  'Kernel and hardware',
+  'Image version and signature',
+  'Build',
+  'Machines',
+  'Cluster',
+  'Network',
+  'Alerts',
+  'Applications',
+  'Rollout',
+  'Automatic updates',
+  'Erasing data',
+  'Drain',
+  'Reading backups',
+  'Waiting',
+  'Operator key',
+  'Connection',
+  'General',
+] as const
+
+export type FlagGroup = (typeof flagGroups)[number]
+
 /** One flag of a command. */
 export interface Flag {
   readonly type: 'string' | 'boolean'
   /** What it does, in one phrase. */
   readonly summary: string
+  /** Its heading in the help. A flag without one is an everyday flag, and comes first. */
+  readonly group?: FlagGroup
   /** Name of the value in the help, for example `N`; strings only. */
   readonly value?: string
   readonly short?: string
@@ -49,6 +77,9 @@ export interface Command {
   readonly description?: string
   readonly positionals?: readonly Positional[]
   readonly flags?: Readonly<Record<string, Flag>>
+  /** Flags that have a group, but are everyday flags of this command. */
+  readonly everyday?: readonly string[]
+  /** The first is the usual call, as it is typed in a site folder. */
   readonly examples: readonly string[]
   /**
    * What the command is about. `agent`: it uses only the agent's API. With `--host` it runs locally and reaches
@@ -141,9 +172,19 @@ export class FlagValues {
   }
 }
 
+/** Gives a group to each of these flags that has none. */
+export function inGroup<Name extends string>(
+  group: FlagGroup,
+  flags: Readonly<Record<Name, Flag>>,
+): Readonly<Record<Name, Flag>> {
+  const entries = Object.entries<Flag>(flags).map(([name, flag]) => [name, { group, ...flag }])
+  return Object.fromEntries(entries) as Record<Name, Flag>
+}
+
 /** Flag of every command that prints data. */
 export const outputFlag: Readonly<Record<'output', Flag>> = {
   output: {
+    group: 'General',
     type: 'string',
     short: 'o',
     value: 'FORMAT',
@@ -161,6 +202,7 @@ export const forceFlag: Readonly<Record<'force', Flag>> = {
 /** Flag of every command that inspects the machine itself. */
 export const rootFlag: Readonly<Record<'root', Flag>> = {
   root: {
+    group: 'Connection',
     type: 'string',
     mayBeEmpty: true,
     value: 'DIR',
@@ -170,13 +212,14 @@ export const rootFlag: Readonly<Record<'root', Flag>> = {
 
 /** Flag of every command with a subject. It may also stand before the command. */
 export const hostFlag: Flag = {
+  group: 'Connection',
   type: 'string',
   value: 'ADDRESS',
   summary: 'a remote machine, over SSH, for example admin@192.0.2.7 ($MUSTER_HOST)',
 }
 
 /** Flags of every command that talks to an agent. */
-export const agentFlags: Readonly<Record<'root' | 'socket', Flag>> = {
+export const agentFlags: Readonly<Record<'root' | 'socket', Flag>> = inGroup('Connection', {
   root: {
     type: 'string',
     mayBeEmpty: true,
@@ -184,7 +227,7 @@ export const agentFlags: Readonly<Record<'root' | 'socket', Flag>> = {
     summary: 'root directory of the agent ($MUSTER_ROOT)',
   },
   socket: { type: 'string', value: 'PATH', summary: "the agent's API socket ($MUSTER_SOCKET)" },
-}
+})
 
 /** A flag that takes a duration, which `durationMs` reads. */
 export function timeFlag(byDefault: string, summary: string): Flag {

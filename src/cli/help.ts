@@ -1,5 +1,5 @@
 import { flagsOf } from './arguments.ts'
-import type { Command, Flag, Positional } from './command.ts'
+import { type Command, type Flag, type FlagGroup, flagGroups, type Positional } from './command.ts'
 import type { Section } from './commands.ts'
 import { folded } from '../terminal/table.ts'
 
@@ -57,7 +57,7 @@ Manage this machine:
 
 Other commands: alerts, connect, identity, relay, support, version, completion.
 Run \`muster COMMAND --help\` for subcommands, flags and examples.
-Add \`--host admin@ADDRESS\` to reach a node over SSH. Keys stay on this computer.
+Run commands in the site folder, or add \`--host admin@ADDRESS\` to use SSH.
 Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid config.
 `
 
@@ -95,27 +95,46 @@ function linesOf(commands: readonly Command[]): string {
   return lines.join('')
 }
 
-/** The help of one command. */
-export function commandHelp(command: Command): string {
-  const flags = Object.entries(flagsOf(command)).map(
-    ([name, flag]) => [spell(name, flag), describe(flag)] as const,
+/** Flags that are listed together. The everyday ones have no group. */
+export interface FlagList {
+  readonly group: FlagGroup | undefined
+  readonly flags: readonly (readonly [name: string, flag: Flag])[]
+}
+
+/** A command's flags as the help, the reference and the manual pages list them: the everyday ones, then each group. */
+export function flagListsOf(command: Command): readonly FlagList[] {
+  const everyday = [...(command.everyday ?? []), ...(command.isPerNode ? ['host'] : [])]
+  const byGroup = Map.groupBy(Object.entries(flagsOf(command)), ([name, { group }]) =>
+    everyday.includes(name) ? undefined : group,
   )
-  const width = Math.max(...flags.map(([spelling]) => spelling.length))
+  return [undefined, ...flagGroups]
+    .map((group) => ({ group, flags: byGroup.get(group) ?? [] }))
+    .filter(({ flags }) => flags.length > 0)
+}
+
+/** The help of one command. Its examples and everyday flags come before all details. */
+export function commandHelp(command: Command): string {
+  const width = Math.max(...Object.entries(flagsOf(command)).map(([name, flag]) => spell(name, flag).length))
+  const listed = ({ group, flags }: FlagList): readonly string[] => [
+    `${group ?? 'Flags'}:`,
+    ...flags.map(([name, flag]) =>
+      fittedHelp(`  ${spell(name, flag).padEnd(width)}  ${describe(flag)}`, helpColumns),
+    ),
+  ]
+  const lists = flagListsOf(command)
   const aliases = (command.aliases ?? []).map((path) => `muster ${path.join(' ')}`)
-  return [
-    `${command.summary}.`,
-    ...(command.description === undefined ? [] : ['', command.description]),
-    '',
-    `Usage: muster ${[...command.path, '[FLAGS]', ...wordsOf(command)].join(' ')}`,
-    ...(aliases.length === 0 ? [] : [`Alias: ${aliases.join(', ')}`]),
-    '',
-    'Flags:',
-    ...flags.map(([spelling, summary]) => fittedHelp(`  ${spelling.padEnd(width)}  ${summary}`, helpColumns)),
-    '',
-    'Examples:',
-    ...command.examples.map((example) => `  ${example}`),
-    '',
-  ].join('\n')
+  const paragraphs = [
+    [`${command.summary}.`],
+    [
+      `Usage: muster ${[...command.path, '[FLAGS]', ...wordsOf(command)].join(' ')}`,
+      ...(aliases.length === 0 ? [] : [`Alias: ${aliases.join(', ')}`]),
+    ],
+    ['Examples:', ...command.examples.map((example) => `  ${example}`)],
+    ...lists.filter(({ group }) => group === undefined).map(listed),
+    ...(command.description === undefined ? [] : [[command.description]]),
+    ...lists.filter(({ group }) => group !== undefined).map(listed),
+  ]
+  return paragraphs.map((lines) => `${lines.join('\n')}\n`).join('\n')
 }
 
 /** The words of a command with its arguments. */

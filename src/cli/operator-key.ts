@@ -2,7 +2,7 @@ import type { SigningReview } from '../client/types.ts'
 import { MusterError } from '../errors/index.ts'
 import { readSavedText } from '../system/saved-text.ts'
 import { usage } from './arguments.ts'
-import type { Flag, Invocation } from './command.ts'
+import { type Flag, inGroup, type Invocation } from './command.ts'
 
 /** A shorter passphrase is easy to brute-force. */
 const passphraseLengthMin = 8
@@ -10,6 +10,7 @@ const passphraseLengthMin = 8
 /** Flag of every command that opens or writes an operator key. */
 export const passphraseFlag: Readonly<Record<'passphrase-file', Flag>> = {
   'passphrase-file': {
+    group: 'Operator key',
     type: 'string',
     value: 'FILE',
     summary: "read the key's passphrase from a file (or /dev/fd/N) instead of prompting",
@@ -19,6 +20,7 @@ export const passphraseFlag: Readonly<Record<'passphrase-file', Flag>> = {
 /** Flags of every command that signs a request. */
 export const signingFlags: Readonly<Record<'key' | 'passphrase-file', Flag>> = {
   key: {
+    group: 'Operator key',
     aliases: ['operator-key'],
     type: 'string',
     value: 'FILE',
@@ -120,7 +122,7 @@ function refused(path: string, detail: string): MusterError {
   return new MusterError('ERR_PASSPHRASE', { path, detail })
 }
 
-export const backupKeyFlags: Readonly<Record<string, Flag>> = {
+export const backupKeyFlags: Readonly<Record<string, Flag>> = inGroup('Reading backups', {
   'backup-key': {
     type: 'string',
     value: 'FILE',
@@ -131,4 +133,4 @@ export const backupKeyFlags: Readonly<Record<string, Flag>> = {
     value: 'FILE',
     summary: "read that key's passphrase from a file",
   },
-}
+})

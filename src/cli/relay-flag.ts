@@ -5,6 +5,7 @@ import type { Flag, FlagValues } from './command.ts'
 
 export const relayFlag: Readonly<Record<'relay', Flag>> = {
   relay: {
+    group: 'Network',
     type: 'string',
     value: 'HOST[:PORT]',
     multiple: true,

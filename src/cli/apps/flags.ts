@@ -1,4 +1,4 @@
-import type { Flag } from '../command.ts'
+import { type Flag, inGroup } from '../command.ts'
 
 type Flags = Readonly<Record<string, Flag>>
 
@@ -17,7 +17,7 @@ export const settingFlags: Flags = {
   },
 }
 
-export const delegationFlags: Flags = {
+export const delegationFlags: Flags = inGroup('Automatic updates', {
   delegate: { type: 'boolean', summary: "let the release's key raise the version from a stick" },
   follow: { type: 'boolean', summary: "the same, and follow the release's tag in its registry" },
   window: {
@@ -30,7 +30,7 @@ export const delegationFlags: Flags = {
     value: 'TIME',
     summary: 'with --follow: how often to poll (default: 5m)',
   },
-}
+})
 
 export const backupFlag: Flags = {
   'no-backup': { type: 'boolean', summary: 'do not back up etcd and the volumes first' },
@@ -44,6 +44,6 @@ export const mediaFlags: Flags = {
     multiple: true,
     summary: 'add an application: a file of `muster app build`, or `oci:…`',
   },
-  ...settingFlags,
+  ...inGroup('Applications', settingFlags),
   ...delegationFlags,
 }

@@ -38,7 +38,7 @@ export const accessCommands: readonly Command[] = [
 pending nodes. Check the fingerprint: anyone who has the token can choose any hostname.`,
     positionals: [{ name: 'NODE', rest: true }],
     flags: requestFlags,
-    examples: ['muster node admit 12ab-34cd-56ef-7890 --operator-key muster-operator.key'],
+    examples: ['muster node admit 12ab-34cd-56ef-7890'],
     run: async (invocation) => {
       const { stderr } = invocation.terminal
       const client = await clientOf(invocation)
@@ -59,7 +59,7 @@ Their identities can never rejoin. A stolen machine still has the token, and pos
 policy is \`approve\`, invalidate both with \`muster token rotate\`.`,
     positionals: [{ name: 'NODE', rest: true }],
     flags: { force: { type: 'boolean', summary: 'ban even if the cluster loses quorum' }, ...requestFlags },
-    examples: ['muster node ban edge-3 --operator-key muster-operator.key'],
+    examples: ['muster node ban edge-3'],
     run: async (invocation) => {
       const { words, flags, terminal } = invocation
       const client = await clientOf(invocation)
@@ -76,7 +76,7 @@ policy is \`approve\`, invalidate both with \`muster token rotate\`.`,
 banned node, or one of its addresses; \`muster access\` lists them. The node itself stays banned.`,
     positionals: [{ name: 'NODE', rest: true }],
     flags: requestFlags,
-    examples: ['muster node unblock edge-3 --operator-key muster-operator.key'],
+    examples: ['muster node unblock edge-3'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const result = await client.unblock(invocation.words, optionsOf(invocation))
@@ -91,7 +91,7 @@ banned node, or one of its addresses; \`muster access\` lists them. The node its
 \`voucher\`: also machines with a voucher in their configuration (\`muster voucher new\`). Existing nodes stay.`,
     positionals: [{ name: 'POLICY', choices: ['open', 'approve', 'voucher'] }],
     flags: requestFlags,
-    examples: ['muster admission voucher --operator-key muster-operator.key'],
+    examples: ['muster admission voucher'],
     run: async (invocation) => {
       const admission = invocation.words[0] as Admission
       const result = await setAdmission(invocation, admission)
@@ -116,7 +116,7 @@ site.yaml.`,
       'token-file': { type: 'string', value: 'FILE', summary: "file with the site's token (`-` for stdin)" },
       ...requestFlags,
     },
-    examples: ['muster voucher new --machines 3 --token-file site.token --operator-key muster-operator.key'],
+    examples: ['muster voucher new --machines 3'],
     run: newVoucher,
   },
   {
@@ -126,7 +126,7 @@ site.yaml.`,
     description: `Existing nodes get the new secret from each other, including those that are offline now. Prints the new token: put it
 into the configuration and install media of new machines.`,
     flags: requestFlags,
-    examples: ['muster token rotate --operator-key muster-operator.key > new.token'],
+    examples: ['muster token rotate'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const result = await printingNewToken(invocation, (options) => client.rotateToken(options))
@@ -146,7 +146,7 @@ into the configuration and install media of new machines.`,
     description:
       'It is a secret. After `muster token rotate`, the configuration files on the nodes still have the old one.',
     flags: agentFlags,
-    examples: ['muster token show > site.token'],
+    examples: ['muster token show'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       invocation.terminal.stdout.write(`${await client.token(optionsOf(invocation))}\n`)
@@ -160,7 +160,7 @@ into the configuration and install media of new machines.`,
     description: 'KEY is a key file, or the public key that `muster key show` prints.',
     positionals: [{ name: 'KEY' }],
     flags: requestFlags,
-    examples: ['muster operator add second.key --operator-key muster-operator.key'],
+    examples: ['muster operator add second.key'],
     run: (invocation) => changeOperatorKeys(invocation, 'addOperatorKey'),
   },
   {
@@ -172,7 +172,10 @@ into the configuration and install media of new machines.`,
       'KEY is the prefix that `muster access` shows, or the key file. Sign with a different key, which proves that you still\nhave one.',
     positionals: [{ name: 'KEY' }],
     flags: requestFlags,
-    examples: ['muster operator remove 3f9c0a7be512 --operator-key second.key'],
+    examples: [
+      'muster operator remove 3f9c0a7be512',
+      'muster operator remove 3f9c0a7be512 --operator-key second.key',
+    ],
     run: (invocation) => changeOperatorKeys(invocation, 'removeOperatorKey'),
   },
 ]

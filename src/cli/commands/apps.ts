@@ -5,8 +5,13 @@ import { signingFlags } from '../operator-key.ts'
 
 const changeFlags: Readonly<Record<string, Flag>> = {
   ...backupFlag,
-  'no-wait': { type: 'boolean', summary: 'return when the site has the request' },
-  timeout: { type: 'string', value: 'TIME', summary: 'stop waiting after this long; the site continues' },
+  'no-wait': { group: 'Waiting', type: 'boolean', summary: 'return when the site has the request' },
+  timeout: {
+    group: 'Waiting',
+    type: 'string',
+    value: 'TIME',
+    summary: 'stop waiting after this long; the site continues',
+  },
   ...signingFlags,
   ...outputFlag,
   ...agentFlags,

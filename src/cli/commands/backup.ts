@@ -30,10 +30,7 @@ computer. The cluster also takes backups automatically: --id saves one of those,
     force: { type: 'boolean', summary: 'replace FILE if it exists' },
     ...agentFlags,
   },
-  examples: [
-    'muster --host admin@192.0.2.7 backup create site.age',
-    'muster backup create site.age --id 3f9a1c07be52',
-  ],
+  examples: ['muster backup create site.age', 'muster backup create site.age --id 3f9a1c07be52'],
   run: save,
 }
 
@@ -53,7 +50,7 @@ export const backupCommands: readonly Command[] = [
     summary: 'List the backups on all reachable nodes',
     description: `The newest comes first. A pinned backup is the database of a server that was put aside by a restore or a recovery.`,
     flags: { ...outputFlag, ...agentFlags },
-    examples: ['muster backup list', 'muster --host admin@192.0.2.7 backup list -o json'],
+    examples: ['muster backup list', 'muster backup list -o json'],
     run: list,
   },
   {
@@ -63,7 +60,7 @@ export const backupCommands: readonly Command[] = [
     description: 'It needs no cluster, and writes nothing to disk.',
     positionals: [{ name: 'FILE' }],
     flags: { ...signingFlags, ...outputFlag },
-    examples: ['muster backup verify site.age --operator-key muster-operator.key'],
+    examples: ['muster backup verify site.age'],
     run: verify,
   },
   {
@@ -82,7 +79,10 @@ secret. It needs no cluster.`,
       ...backupKeyFlags,
       ...signingFlags,
     },
-    examples: ['muster backup config site.age --operator-key muster-operator.key > site.yaml'],
+    examples: [
+      'muster backup config site.age',
+      'muster backup config site.age --operator-key muster-operator.key > site.yaml',
+    ],
     run: async (invocation) => {
       requireKey(invocation)
       const client = await clientOf(invocation)
@@ -104,9 +104,7 @@ secret. It needs no cluster.`,
     description:
       'The output is a secret: it opens every backup that the operator key opens. It needs no cluster.',
     flags: signingFlags,
-    examples: [
-      'muster backup identity --operator-key muster-operator.key | age -d -i - site.age | zstd -d > content',
-    ],
+    examples: ['muster backup identity | age -d -i - site.age | zstd -d > content'],
     run: async (invocation) => {
       requireKey(invocation)
       const client = await clientOf(invocation)

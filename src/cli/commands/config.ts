@@ -67,10 +67,7 @@ A node that is less healthy than before rolls back automatically, and halts the 
       ...outputFlag,
       ...agentFlags,
     },
-    examples: [
-      'muster config apply --file site.yaml --dry-run',
-      'muster config apply --file site.yaml --operator-key muster-operator.key',
-    ],
+    examples: ['muster config apply --dry-run', 'muster config apply'],
     run: async (invocation) => {
       const { applyConfig } = await import('../rollout/apply-config.ts')
       return applyConfig(invocation)

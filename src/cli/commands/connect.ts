@@ -24,12 +24,18 @@ become a node. Its socket, kubeconfig and ssh_config are in $XDG_RUNTIME_DIR/mus
       ...signingFlags,
       ...relayFlag,
       peer: {
+        group: 'Network',
         type: 'string',
         value: 'ADDRESS',
         multiple: true,
         summary: 'host or host:port of a reachable node that the token does not name',
       },
-      node: { type: 'string', value: 'ID', summary: 'trust only the node with this id to name the others' },
+      node: {
+        group: 'Network',
+        type: 'string',
+        value: 'ID',
+        summary: 'trust only the node with this id to name the others',
+      },
       'api-port': {
         type: 'string',
         value: 'PORT',
@@ -39,7 +45,7 @@ become a node. Its socket, kubeconfig and ssh_config are in $XDG_RUNTIME_DIR/mus
       timeout: timeFlag('60s', 'how long the first connection may take'),
     },
     examples: [
-      'muster connect --config site.yaml --operator-key muster-operator.key',
+      'muster connect',
       'muster connect --token-file site.token --operator-key muster-operator.key --peer 203.0.113.7',
     ],
     run: connect,

@@ -32,7 +32,7 @@ page can admit machines, and pause or resume a rollout. You confirm a ban, a rem
   },
   examples: [
     'muster dashboard',
-    'muster dashboard --host admin@192.0.2.7 --web --operator-key muster-operator.key',
+    'muster dashboard --web',
     'muster dashboard --host admin@shop-1 --host admin@shop-2 --web',
   ],
   run: async (invocation) => (await import('../dashboard/sites.ts')).showSites(invocation),

@@ -20,7 +20,7 @@ export const dataDiskCommands: readonly Command[] = [
     subject: 'machine',
     summary: "List this machine's disks, with the properties that a selector can match",
     flags: { ...outputFlag, ...rootFlag },
-    examples: ['muster machine disks', 'muster machine disks -o wide'],
+    examples: ['muster machine disks --host edge-3', 'muster machine disks -o wide --host edge-3'],
     run: list,
   },
   {
@@ -32,7 +32,7 @@ export const dataDiskCommands: readonly Command[] = [
 written. If it was encrypted, only this machine's recovery key opens it afterwards.`,
     positionals: [{ name: 'NAME' }],
     flags: { ...noPauseFlag, ...rootFlag },
-    examples: ['muster machine forget-disk volumes'],
+    examples: ['muster machine forget-disk volumes --host edge-3'],
     run: async (invocation) => {
       const disks = await dataDisksOf(invocation)
       const { name, description, mount, key } = await disks.unused(invocation.words[0] ?? '')

@@ -16,6 +16,7 @@ import {
   agentFlags,
   type Command,
   type Flag,
+  inGroup,
   type Invocation,
   outputFlag,
   rootFlag,
@@ -70,6 +71,7 @@ their backups there, each claim must be named with --accept-loss, and so must a 
 damaged. With --unattended, it shows them and waits for \`muster install confirm\`.`,
     flags: {
       unattended: {
+        group: 'Installation',
         type: 'boolean',
         summary: 'install only if install.auto is true, as the install media does at boot',
       },
@@ -79,28 +81,38 @@ damaged. With --unattended, it shows them and waits for \`muster install confirm
         summary: '`auto`, a disk, a path under /dev/disk/by-*, or a regular file',
       },
       source: {
+        group: 'Installation',
         type: 'string',
         value: 'REF',
         summary: 'install this image (`dir:`, `file:` or `oci:`) instead of the one on the install media',
       },
       config: {
+        group: 'Installation',
         type: 'string',
         value: 'FILE',
         multiple: true,
         summary: 'use this cloud-config instead of the one found at boot',
       },
-      wipe: { type: 'boolean', summary: 'allow overwriting data of other systems (install.wipe: foreign)' },
-      force: { type: 'boolean', summary: 'replace an existing muster installation and delete its data' },
-      ...acceptLossFlag,
+      wipe: {
+        group: 'Erasing data',
+        type: 'boolean',
+        summary: 'allow overwriting data of other systems (install.wipe: foreign)',
+      },
+      force: {
+        group: 'Erasing data',
+        type: 'boolean',
+        summary: 'replace an existing muster installation and delete its data',
+      },
+      ...inGroup('Erasing data', acceptLossFlag),
       'dry-run': { type: 'boolean', summary: 'show the disks and the planned steps without writing' },
-      ...noPauseFlag,
+      ...inGroup('Erasing data', noPauseFlag),
       ...rebootFlag,
       poweroff: { type: 'boolean', summary: 'power off afterwards' },
       'no-reboot': {
         type: 'boolean',
         summary: 'do not reboot or power off, even if the configuration says so',
       },
-      ...keyFlag,
+      ...inGroup('Installation', keyFlag),
       ...rootFlag,
     },
     examples: [
@@ -116,7 +128,7 @@ damaged. With --unattended, it shows them and waits for \`muster install confirm
     subject: 'machine',
     agentFlag: 'site',
     summary: 'Upgrade only this machine',
-    description: `With --site, this is \`muster rollout start\` instead, to which the flags from --site to --dry-run belong.
+    description: `With --site, this is \`muster rollout start\` instead, and takes that command's flags.
 
 With --source, only this machine is upgraded. REF is \`dir:PATH\` (an image directory or mounted install media),
 \`file:PATH\` (a tar archive) or \`oci:REGISTRY/REPO:TAG\`. The image is written to a slot that holds neither the
@@ -127,7 +139,7 @@ interrupted, run it again.
 With --reboot, the node is drained first and uncordoned when it is back. A server is not rebooted if another
 server is down and etcd would lose quorum.`,
     flags: {
-      ...siteFlags,
+      ...inGroup('Rollout', siteFlags),
       ...machineFlags,
       ...drainFlags,
       key: {
@@ -141,8 +153,8 @@ server is down and etcd would lose quorum.`,
       ...outputFlag,
     },
     examples: [
-      'muster upgrade --source file:/persist/muster-1.2.0.tar --reboot',
-      'muster upgrade --source file:/persist/muster-1.2.0.tar --recovery',
+      'muster upgrade --source file:/persist/muster-1.2.0.tar --reboot --host edge-3',
+      'muster upgrade --source file:/persist/muster-1.2.0.tar --recovery --host edge-3',
     ],
     run: async (invocation) => {
       const { flags } = invocation
@@ -176,7 +188,7 @@ server is down and etcd would lose quorum.`,
       ...drainFlags,
       ...agentFlags,
     },
-    examples: ['muster machine rollback --reboot'],
+    examples: ['muster machine rollback --reboot --host edge-3'],
     run: async (invocation) => {
       drainMsOf(invocation)
       const { runRollback } = await import('../../os/install/commands.ts')
@@ -199,7 +211,7 @@ server is down and etcd would lose quorum.`,
     subject: 'machine',
     summary: 'List the images on this machine: running, good, next and rejected',
     flags: { ...outputFlag, ...rootFlag },
-    examples: ['muster machine slots', 'muster machine slots -o json'],
+    examples: ['muster machine slots --host edge-3', 'muster machine slots -o json --host edge-3'],
     run: slots,
   },
   {
@@ -240,15 +252,18 @@ a hostPath in which a pod has kept data. A volume that appears before the reboot
       'dry-run': { type: 'boolean', summary: 'only list the disks that would be touched' },
       ...noPauseFlag,
       cancel: { type: 'boolean', summary: 'cancel a pending reset' },
-      timeout: timeFlag('900', 'how long to wait for the node to leave, in seconds or such as 15m'),
+      timeout: {
+        ...timeFlag('900', 'how long to wait for the node to leave, in seconds or such as 15m'),
+        group: 'Waiting',
+      },
       ...rebootFlag,
       ...drainFlags,
       ...agentFlags,
     },
     examples: [
-      'muster machine reset --level data --reboot',
-      'muster machine reset --level factory --dry-run',
-      'muster machine reset --cancel',
+      'muster machine reset --level data --reboot --host edge-3',
+      'muster machine reset --level factory --dry-run --host edge-3',
+      'muster machine reset --cancel --host edge-3',
     ],
     run: reset,
   },

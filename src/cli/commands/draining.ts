@@ -1,13 +1,13 @@
 import { type ExitCode, errorText } from '../../errors/index.ts'
 import { clientOf, optionsOf, rootOf } from '../agent-access.ts'
 import { durationMs } from '../arguments.ts'
-import { type Flag, type Invocation, timeFlag } from '../command.ts'
+import { type Flag, inGroup, type Invocation, timeFlag } from '../command.ts'
 
 /** Flags of every command that takes a node down, temporarily or permanently. */
-export const drainFlags: Readonly<Record<'no-drain' | 'drain-timeout', Flag>> = {
+export const drainFlags: Readonly<Record<'no-drain' | 'drain-timeout', Flag>> = inGroup('Drain', {
   'no-drain': { type: 'boolean', summary: 'do not drain the node first' },
   'drain-timeout': timeFlag('5m', 'timeout of the drain; remaining pods stop with the node'),
-}
+})
 
 /** The timeout of the drain; undefined with `--no-drain`. Throws ERR_USAGE. */
 export function drainMsOf({ flags }: Pick<Invocation, 'flags'>): number | undefined {

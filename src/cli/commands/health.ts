@@ -23,7 +23,11 @@ already marked as good is not checked again. docs/guides/machine.md lists the ch
     ...outputFlag,
     ...agentFlags,
   },
-  examples: ['muster health', 'muster health --wait --timeout 5m', 'muster health -o json'],
+  examples: [
+    'muster health --host edge-3',
+    'muster health --wait --timeout 5m --host edge-3',
+    'muster health -o json --host edge-3',
+  ],
   run: health,
 }
 

@@ -13,7 +13,7 @@ export const imageDiffCommand: Command = {
 arguments and SBOMs, but not single files. It does not check signatures.`,
   positionals: [{ name: 'A' }, { name: 'B' }],
   flags: outputFlag,
-  examples: ['muster image diff oci:registry.example.com/edge/os:1.0.0 .cache/image/image'],
+  examples: ['muster image diff oci:registry.example.com/edge/os:1.0.0 out/muster.iso'],
   run: async (invocation) => {
     const [a = '', b = ''] = invocation.words
     const { diffImages } = await import('../../os/image/diff.ts')

@@ -25,7 +25,7 @@ upgrade. See docs/guides/secure-boot.md.`,
       summary: "another certificate for the firmware's db, such as the vendor's",
     },
   },
-  examples: ['muster image keys keys', 'muster image keys keys-2 --replaces keys'],
+  examples: ['muster image keys', 'muster image keys secrets/secure-boot-2 --replaces secrets/secure-boot'],
   run: createKeys,
 }
 

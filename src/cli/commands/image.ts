@@ -56,7 +56,7 @@ image whose name contains one of them. Build the result, and pass it to \`image 
       config: configFlag,
       out: { type: 'string', value: 'FILE', summary: 'write a new ISO instead of modifying this one' },
     },
-    examples: ['muster image inject muster.iso --config site.yaml --out site.iso'],
+    examples: ['muster image inject muster.iso --out site.iso'],
     run: async (invocation) => {
       const { words, flags, terminal } = invocation
       const [iso = ''] = words
@@ -74,7 +74,7 @@ image whose name contains one of them. Build the result, and pass it to \`image 
     summary: 'Show the contents of an ISO, an image directory or a pushed image',
     positionals: [{ name: 'ISO|DIR|oci:…' }],
     flags: outputFlag,
-    examples: ['muster image inspect muster.iso', 'muster image inspect .cache/image/image -o json'],
+    examples: ['muster image inspect muster.iso', 'muster image inspect out/image -o json'],
     run: async (invocation) => {
       const [path = ''] = invocation.words
       const { inspectImage } = await import('../../os/image/inspect.ts')

@@ -10,6 +10,7 @@ const isoFlags: Readonly<Record<string, Flag>> = {
     summary: 'base image: a file, a URL, `oci:…`, or `none` to build ($MUSTER_BASE)',
   },
   'base-key': {
+    group: 'Image version and signature',
     type: 'string',
     value: 'FILE',
     summary: "public key of the base's publisher (default: that of the site's first base)",
@@ -29,7 +30,7 @@ const isoFlags: Readonly<Record<string, Flag>> = {
     summary: 'leave out a flag or an application that the site folder remembers',
   },
   ...passphraseFlag,
-  out: { type: 'string', value: 'DIR', summary: 'output directory (default: out)' },
+  out: { group: 'Build', type: 'string', value: 'DIR', summary: 'output directory (default: out)' },
 }
 
 /** Those that do not clash with the flags of a rollout. */
@@ -50,11 +51,11 @@ join. The ISO contains the token, so keep it private.`,
   flags: isoFlags,
   examples: [
     'muster iso',
-    'muster iso --base muster-0.4.0-amd64.base --base-key muster-base.pub',
-    'muster iso --base oci:registry.example.com/base:0.4.0 --arch arm64',
-    'muster iso --with gpu-intel,iscsi --kernel-arguments intel_iommu=on',
+    'muster iso --base muster-0.5.0-amd64.base',
+    'muster iso --base oci:registry.example.com/base:0.5.0 --arch arm64',
+    'muster iso --base none --with gpu-intel,iscsi --kernel-arguments intel_iommu=on',
     'muster iso --disk qcow2',
-    'muster iso --config site.yaml --k3s none',
+    'muster iso --app out/shop-2.4.0.app',
   ],
   run: async (invocation) => {
     const { site, terminal } = invocation

@@ -38,7 +38,7 @@ export const keyCommands: readonly Command[] = [
     summary: 'Print the public key of an operator key file',
     positionals: [{ name: 'FILE', inSite: (site) => site.path('operatorKey') }],
     flags: outputFlag,
-    examples: ['muster key show muster-operator.key'],
+    examples: ['muster key show', 'muster key show second.key'],
     run: async (invocation) => {
       const { readOperatorKey } = await import('../../client/operator.ts')
       const { publicKey, isLocked } = await readOperatorKey(invocation.words[0] ?? '')
@@ -55,7 +55,8 @@ export const keyCommands: readonly Command[] = [
       ...passphraseFlag,
       'new-passphrase-file': { type: 'string', value: 'FILE', summary: 'file with the new passphrase' },
     },
-    examples: ['muster key passphrase muster-operator.key', 'muster key passphrase second.key --remove'],
+    everyday: ['passphrase-file'],
+    examples: ['muster key passphrase', 'muster key passphrase second.key --remove'],
     run: changeKey,
   },
 ]

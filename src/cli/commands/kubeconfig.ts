@@ -34,7 +34,7 @@ The client certificate is valid for at most a year; its expiry date goes to stde
     'muster kubeconfig --wait',
     'muster kubeconfig > muster.kubeconfig; export KUBECONFIG=$PWD/muster.kubeconfig',
     'muster kubeconfig --server k8s.example.org',
-    'muster --host admin@192.0.2.7 kubeconfig > muster.kubeconfig',
+    'muster kubeconfig --merge',
   ],
   run: async (invocation) => {
     const { flags, terminal } = invocation

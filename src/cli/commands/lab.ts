@@ -59,12 +59,19 @@ router too, and a machine named \`relay\` runs \`muster relay\`; \`lab kill\`, \
     flags: {
       nodes: { type: 'string', value: 'N', default: '5', summary: 'number of hosts' },
       'control-plane': {
+        group: 'Cluster',
         type: 'string',
         value: 'N',
         summary: 'number of servers (default 3; behind routers 1)',
       },
-      expect: { type: 'string', value: 'N', summary: 'number of hosts needed to bootstrap (default: all)' },
+      expect: {
+        group: 'Cluster',
+        type: 'string',
+        value: 'N',
+        summary: 'number of hosts needed to bootstrap (default: all)',
+      },
       admission: {
+        group: 'Cluster',
         type: 'string',
         value: 'WHO',
         choices: ['open', 'approve', 'voucher'],
@@ -83,14 +90,20 @@ router too, and a machine named \`relay\` runs \`muster relay\`; \`lab kill\`, \
       },
       config: { type: 'string', value: 'FILE', summary: 'cloud-config for all hosts (default: generated)' },
       network: {
+        group: 'Network',
         type: 'string',
         value: 'MODE',
         choices: ['default-route', 'no-route', 'ipv6-only', ...placesModes],
         default: 'default-route',
         summary: 'network setup of the hosts',
       },
-      relay: { type: 'boolean', summary: 'with routers: no host is public, and the token names a relay' },
+      relay: {
+        group: 'Network',
+        type: 'boolean',
+        summary: 'with routers: no host is public, and the token names a relay',
+      },
       'no-mdns': {
+        group: 'Network',
         type: 'boolean',
         summary: 'disable multicast discovery and use the first host as a static peer',
       },

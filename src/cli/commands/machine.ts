@@ -57,7 +57,7 @@ To upgrade a machine yourself, use \`muster upgrade\`.`,
     subject: 'machine',
     summary: "Show this machine's image, boot mode, encryption and configuration errors",
     flags: { ...outputFlag, ...rootFlag },
-    examples: ['muster machine status', 'muster machine status -o json'],
+    examples: ['muster machine status --host edge-3', 'muster machine status -o json --host edge-3'],
     run: status,
   },
   {
@@ -68,7 +68,7 @@ To upgrade a machine yourself, use \`muster upgrade\`.`,
     description: `Run it after you have updated the firmware's db or dbx from this system, before the reboot: the next boot then needs
 no recovery key. A machine that was unlocked with its recovery key does this automatically.`,
     flags: rootFlag,
-    examples: ['muster machine seal'],
+    examples: ['muster machine seal --host edge-3'],
     run: async (invocation) => {
       const { runSeal } = await import('../../os/install/commands.ts')
       await runSeal(rootOf(invocation))

@@ -54,10 +54,7 @@ An installed machine is never installed again. See docs/guides/netboot.md.`,
       },
       ...windowFlags,
     },
-    examples: [
-      'muster netboot muster.iso --machines 3',
-      'muster netboot muster.iso --config site.yaml --interface eth0',
-    ],
+    examples: ['muster netboot --machines 3', 'muster netboot muster.iso --interface eth0'],
     run: serveIso,
   },
   {
@@ -68,9 +65,7 @@ An installed machine is never installed again. See docs/guides/netboot.md.`,
 network that boot by PXE or UEFI HTTP. If the cluster admits by voucher, the key also signs one for as many machines,
 valid until an hour after the window. An installed machine is never installed again. See docs/guides/netboot.md.`,
     flags: { ...windowFlags, ...signingFlags, ...agentFlags, ...outputFlag },
-    examples: [
-      'muster --host admin@192.0.2.7 netboot open --machines 5 --for 1h --operator-key muster-operator.key',
-    ],
+    examples: ['muster netboot open --machines 5 --for 1h'],
     run: async (invocation) => {
       const { flags, terminal } = invocation
       if (!flags.isSet('machines') && !flags.isSet('mac'))

@@ -27,7 +27,11 @@ site backs up its volumes, they move to other nodes before the drain.`,
       ...drainFlags,
       ...agentFlags,
     },
-    examples: ['muster node leave', 'muster node leave --no-drain', 'muster node leave --cancel'],
+    examples: [
+      'muster node leave --host edge-3',
+      'muster node leave --no-drain --host edge-3',
+      'muster node leave --cancel --host edge-3',
+    ],
     run: leave,
   },
   {
@@ -42,7 +46,7 @@ dropped; one that comes back later rejoins. If the node is still listed much lat
 operator key. The exit code is 3 if the voters have no quorum, and so cannot apply the request.`,
     positionals: [{ name: 'NODE' }],
     flags: { ...signingFlags, ...agentFlags },
-    examples: ['muster node remove edge-3 --operator-key muster-operator.key'],
+    examples: ['muster node remove edge-3'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const result = await client.remove(invocation.words[0] ?? '', optionsOf(invocation))
@@ -58,7 +62,7 @@ operator key. The exit code is 3 if the voters have no quorum, and so cannot app
     description: `Use this only if the original machine is permanently off: two machines must never run with the same identity. Needs
 the operator key; if the token has none, root on this machine is enough.`,
     flags: { ...signingFlags, ...agentFlags },
-    examples: ['muster identity keep --operator-key muster-operator.key'],
+    examples: ['muster identity keep --host edge-3'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       invocation.terminal.stderr.write(`${await client.keepIdentity(optionsOf(invocation))}\n`)
@@ -81,7 +85,7 @@ is enough.`,
       ...signingFlags,
       ...agentFlags,
     },
-    examples: ['muster start --without h4 --operator-key muster-operator.key'],
+    examples: ['muster start --without h4'],
     run: async (invocation) => {
       const missing = invocation.flags.texts('without')
       if (missing.length === 0) throw usage('name the missing nodes: --without NODE')

@@ -24,11 +24,7 @@ an estimated time. Nodes whose events are missing are named on stderr. docs/refe
       ...outputFlag,
       ...agentFlags,
     },
-    examples: [
-      'muster events --since 1h',
-      'muster --host admin@192.0.2.7 events --watch',
-      'muster events -o json',
-    ],
+    examples: ['muster events --since 1h', 'muster events --watch', 'muster events -o json'],
     run: events,
   },
   {
@@ -40,7 +36,7 @@ you pass it on: muster cannot recognise every secret in a command line or in the
 written on this computer.`,
     positionals: [{ name: 'FILE' }],
     flags: { force: { type: 'boolean', summary: 'replace FILE if it exists' }, ...agentFlags },
-    examples: ['muster --host admin@192.0.2.7 support site.tar.gz'],
+    examples: ['muster support site.tar.gz'],
     run: support,
   },
 ]

@@ -22,9 +22,9 @@ a secret. Enter it at that screen. See docs/guides/secure-boot.md.`,
     ...agentFlags,
   },
   examples: [
-    'muster --host admin@192.0.2.7 recovery-key edge-3 --operator-key muster-operator.key',
-    'muster recovery-key edge-3 --from site.age --operator-key muster-operator.key',
-    "muster recovery-key --code '6QD0M2XA …' --operator-key muster-operator.key",
+    'muster recovery-key edge-3',
+    'muster recovery-key edge-3 --from site.age',
+    "muster recovery-key --code '6QD0M2XA …'",
   ],
   run: async (invocation) => {
     const { flags, words, terminal } = invocation

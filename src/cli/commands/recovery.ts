@@ -40,7 +40,7 @@ it. Volumes whose data is gone then come back from their own backups.`,
       rekey: { type: 'boolean', summary: 'also replace the CAs, passwords and keys that the backup holds' },
       ...commonFlags,
     },
-    examples: ['muster restore site.age --operator-key muster-operator.key'],
+    examples: ['muster restore site.age'],
     run: async (invocation) => {
       const options = {
         lost: lostOf(invocation),
@@ -75,7 +75,7 @@ sides stay separate until you run \`muster heal\`.`,
       database: { type: 'boolean', summary: "use a server's database, even if a backup is newer" },
       ...commonFlags,
     },
-    examples: ['muster recover --lost edge-2,edge-3 --operator-key muster-operator.key'],
+    examples: ['muster recover --lost edge-2,edge-3'],
     run: async (invocation) => {
       const options = {
         lost: lostOf(invocation),
@@ -96,7 +96,7 @@ Secrets. Prints the new token. The API is down meanwhile, all pods restart, and 
 thief has read your Secrets: change what is in them.`,
     positionals: [{ name: 'NODE', rest: true, optional: true }],
     flags: { lost: lostFlag, ...commonFlags },
-    examples: ['muster rekey edge-3 --operator-key muster-operator.key > new.token'],
+    examples: ['muster rekey edge-3'],
     run: async (invocation) => {
       const { terminal, words } = invocation
       const options = { stolen: words, lost: lostOf(invocation) }
@@ -122,7 +122,7 @@ The servers of the dropped side keep their database as an encrypted backup, whic
       drop: { type: 'string', value: 'NODE', summary: 'a node of the side to give up' },
       ...commonFlags,
     },
-    examples: ['muster heal --keep edge-1 --drop edge-2 --operator-key muster-operator.key'],
+    examples: ['muster heal --keep edge-1 --drop edge-2'],
     run: async (invocation) => {
       const [keep, drop] = [invocation.flags.text('keep'), invocation.flags.text('drop')]
       const kept = keep ?? invocation.site?.settings().cluster

@@ -61,10 +61,7 @@ relay keys of its networks, so it can neither join them nor read their traffic. 
     description: `Run this where the token is, and append the line to the relay's key file. Never copy the token to the relay. The key
 stays the same when the token is rotated.`,
     flags: tokenFlags,
-    examples: [
-      'muster relay key --config site.yaml >> relay.keys',
-      'muster relay key --token-file site.token',
-    ],
+    examples: ['muster relay key >> relay.keys', 'muster relay key --token-file site.token'],
     run: async (invocation) => {
       const { token } = await givenToken(invocation)
       const { relayKeyText } = await import('../../client/operator.ts')

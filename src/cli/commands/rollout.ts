@@ -21,9 +21,11 @@ export const rolloutCommands: readonly Command[] = [
     description: `Nodes download the image from each other and reboot into it one at a time; see docs/guides/upgrading.md.
 \`muster upgrade --site\` does the same. In a site folder, the default image is that of \`muster iso\`.`,
     flags: { ...siteFlags, site: { ...siteFlags['site']!, inSite: (site) => site.isos() }, ...requestFlags },
+    everyday: ['window'],
     examples: [
-      'muster --host admin@192.0.2.7 rollout start --image muster.tar --operator-key muster-operator.key',
-      'muster rollout start --image oci:registry.example.com/os:stable --follow --operator-key site.key',
+      'muster rollout start',
+      'muster rollout start --image muster.tar --window 22:00-04:00',
+      'muster rollout start --image oci:registry.example.com/os:stable --follow',
     ],
     run: async (invocation) => (await import('../rollout/upgrade-site.ts')).upgradeSite(invocation),
   },
@@ -38,6 +40,7 @@ export const rolloutCommands: readonly Command[] = [
       ...restartFlags,
       ...requestFlags,
     },
+    everyday: ['window'],
     examples: [
       'muster rollout restart',
       'muster rollout restart --only edge-2 --window 02:00-04:00 --no-wait',
@@ -81,6 +84,7 @@ rollout needs your attention, and 3 after --timeout.`,
       ...outputFlag,
       ...agentFlags,
     },
+    everyday: ['timeout'],
     examples: ['muster rollout status', 'muster rollout status --watch'],
     run: (invocation) =>
       invocation.flags.isSet('watch')
@@ -95,7 +99,7 @@ rollout needs your attention, and 3 after --timeout.`,
     description:
       'No further node reboots. A node that is already rebooting finishes its upgrade, and downloads continue.',
     flags: requestFlags,
-    examples: ['muster rollout pause --operator-key muster-operator.key'],
+    examples: ['muster rollout pause'],
     run: (invocation) => run(invocation, (client, options) => client.pauseRollout(options)),
   },
   {
@@ -113,10 +117,8 @@ strategy; settings that you do not give keep their values.`,
       },
       ...requestFlags,
     },
-    examples: [
-      'muster rollout resume --operator-key muster-operator.key',
-      'muster rollout resume --without edge-3 --operator-key muster-operator.key',
-    ],
+    everyday: ['without'],
+    examples: ['muster rollout resume', 'muster rollout resume --without edge-3'],
     run: (invocation) =>
       run(invocation, (client, options) =>
         client.resumeRollout({ ...options, ignoreHolds: invocation.flags.isSet('ignore-holds') }),
@@ -130,7 +132,7 @@ strategy; settings that you do not give keep their values.`,
     description:
       'A node that is already rebooting finishes its upgrade. No node is rolled back. A site that follows a\nchannel or its Rollout object stops following it.',
     flags: requestFlags,
-    examples: ['muster rollout abort --operator-key muster-operator.key'],
+    examples: ['muster rollout abort'],
     run: (invocation) => run(invocation, (client, options) => client.abortRollout(options)),
   },
 ]

@@ -13,6 +13,7 @@ export const siteCommands: readonly Command[] = [
     description: `Run it first in a clone, with your operator key, whose path the folder then remembers. Later, every command asks at a
 terminal, and a script needs this one.`,
     flags: signingFlags,
+    everyday: ['key'],
     examples: ['muster site accept', 'muster site accept --operator-key ~/shop.key'],
     run: async (invocation) => (await import('../site-sharing.ts')).accept(invocation, folderOf(invocation)),
   },
@@ -32,9 +33,10 @@ does not change. Afterwards, the folder needs muster 0.5.0.`,
     description: `It is \`muster iso\` and \`muster rollout start\` in one, with a version above the one that the site runs. So it also
 goes back to an older base. After an interruption, \`muster rollout start\` continues. See docs/guides/upgrading.md.`,
     flags: { ...recipeFlags, ...signingFlags, ...startFlags, ...outputFlag, ...agentFlags },
+    everyday: ['k3s', 'fresh'],
     examples: [
       'muster site upgrade --base muster-0.5.1-amd64.base',
-      'muster site upgrade --fresh --k3s v1.36.3',
+      'muster site upgrade --base none --fresh --k3s v1.36.3',
     ],
     run: async (invocation) =>
       (await import('../rollout/next-image.ts')).rollOutNextImage(invocation, folderOf(invocation)),

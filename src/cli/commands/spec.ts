@@ -57,10 +57,7 @@ export const specCommands: readonly Command[] = [
     summary: 'Change individual cluster-wide settings',
     positionals: [{ name: 'KEY=VALUE', rest: true }],
     flags: changeFlags,
-    examples: [
-      'muster spec set controlPlane=5 --operator-key muster-operator.key',
-      "muster spec set 'k3s.disable=[traefik]' --dry-run",
-    ],
+    examples: ['muster spec set controlPlane=5', "muster spec set 'k3s.disable=[traefik]' --dry-run"],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       report(invocation, await client.setSpec(invocation.words, await specOptionsOf(invocation)))
@@ -75,10 +72,7 @@ as addresses and the pod and service networks, cannot change. A file from \`spec
 changed since it was written.`,
     positionals: [{ name: 'FILE' }],
     flags: changeFlags,
-    examples: [
-      'muster spec apply spec.yaml --operator-key muster-operator.key',
-      'muster spec apply spec.yaml --dry-run',
-    ],
+    examples: ['muster spec apply spec.yaml', 'muster spec apply spec.yaml --dry-run'],
     run: async (invocation) => {
       const { path, text } = await readSpecFile(invocation)
       const client = await clientOf(invocation)

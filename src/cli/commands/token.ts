@@ -7,7 +7,7 @@ import type { BootstrapSetting } from '../../core/model/spec.ts'
 import { describeBootstrap } from '../../core/model/spec.ts'
 import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { usage, wholeNumber } from '../arguments.ts'
-import { type Command, type FlagValues, type Invocation, outputFlag } from '../command.ts'
+import { type Command, type FlagValues, inGroup, type Invocation, outputFlag } from '../command.ts'
 import { relayFlag, relaysOf } from '../relay-flag.ts'
 import { formatOf, printResource } from '../render.ts'
 import { reportExposure } from '../report-exposure.ts'
@@ -35,13 +35,15 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
         default: 'muster-operator.key',
         summary: 'file for the operator key; never overwritten',
       },
-      ...lockFlags,
+      ...inGroup('Operator key', lockFlags),
       addresses: {
+        group: 'Network',
         type: 'string',
         value: 'CIDR',
         summary: 'IPv4 network of the overlay (default 10.144.0.0/16)',
       },
       peer: {
+        group: 'Network',
         type: 'string',
         value: 'ADDRESS',
         multiple: true,

@@ -159,7 +159,7 @@ other way. Other machines are not affected. Partitions accumulate until \`muster
     summary: 'Insert another ISO into a running machine, for example for an upgrade',
     positionals: [machine, { name: 'ISO' }],
     flags: labNameFlag,
-    examples: ['muster vm insert m1 .cache/image/muster.iso'],
+    examples: ['muster vm insert m1 out/muster.iso'],
     run: async (invocation) => {
       const lab = await vmLabOf(invocation)
       const [name = '', iso = ''] = invocation.words

@@ -15,6 +15,7 @@ import { acceptedOf, acceptLossFlag } from './volume-loss.ts'
 
 export const credentialsFlag: Readonly<Record<string, Flag>> = {
   's3-credentials': {
+    group: 'Reading backups',
     type: 'string',
     value: 'FILE',
     summary: 'read off-site volumes with the AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in this file',
@@ -26,6 +27,7 @@ const yes: Flag = { type: 'boolean', short: 'y', summary: 'do not ask for confir
 const changeFlags: Readonly<Record<string, Flag>> = {
   to: { type: 'string', value: 'NODE', summary: 'the node that gets the volume' },
   'from-node': {
+    group: 'Reading backups',
     type: 'string',
     value: 'ID',
     summary: "use this node's data, even if the cluster cannot confirm that it had the volume",
@@ -111,6 +113,7 @@ export const volumeCommands: readonly Command[] = [
 uploads those again that are missing or damaged. It fails unless all copies are intact afterwards.`,
     positionals: [{ name: 'CLAIM', optional: true, rest: true }],
     flags: { ...credentialsFlag, ...agentFlags },
+    everyday: ['s3-credentials'],
     examples: ['muster volume verify', 'muster volume verify shop/db --s3-credentials reader.env'],
     run: async (invocation) => {
       const which = { claims: invocation.words, credentials: credentialsOf(invocation) }
@@ -136,6 +139,7 @@ deleted is created again. If the command is interrupted, the restore goes on.`,
         summary: 'the last backup up to a time such as 2027-03-01T14:00Z, or an age such as 3h',
       },
       'from-volume': {
+        group: 'Reading backups',
         type: 'string',
         value: 'NAME',
         summary: 'the PersistentVolume whose backups to use, if the claim has had several',

@@ -1,9 +1,9 @@
-import type { Flag } from '../command.ts'
+import { type Flag, inGroup } from '../command.ts'
 
 /** Flags of every command that starts a rollout or changes its strategy. */
 export const strategyFlags: Readonly<
   Record<'max-unavailable' | 'window' | 'check' | 'without' | 'include', Flag>
-> = {
+> = inGroup('Rollout', {
   'max-unavailable': {
     type: 'string',
     value: 'N|N%',
@@ -27,11 +27,12 @@ export const strategyFlags: Readonly<
     multiple: true,
     summary: 'include a node that was excluded before',
   },
-}
+})
 
 /** Flag of every command that waits for the end of a rollout. */
 export const timeoutFlag: Readonly<Record<'timeout', Flag>> = {
   timeout: {
+    group: 'Waiting',
     type: 'string',
     value: 'TIME',
     summary: 'stop waiting after this long, for example 2h (exit code 3); the rollout continues',
@@ -41,7 +42,7 @@ export const timeoutFlag: Readonly<Record<'timeout', Flag>> = {
 /** Flags of every command that starts a rollout. */
 export const startFlags: Readonly<Record<string, Flag>> = {
   ...strategyFlags,
-  'no-wait': { type: 'boolean', summary: 'return as soon as the rollout has started' },
+  'no-wait': { group: 'Waiting', type: 'boolean', summary: 'return as soon as the rollout has started' },
   ...timeoutFlag,
 }
 
@@ -54,14 +55,20 @@ export const siteFlags: Readonly<Record<string, Flag>> = {
     multiple: true,
     summary: 'the image for all nodes of an architecture: an ISO, directory, tar archive or `oci:…`',
   },
-  follow: { type: 'boolean', summary: 'also roll out every newer image that is pushed to this tag' },
+  follow: {
+    group: 'Automatic updates',
+    type: 'boolean',
+    summary: 'also roll out every newer image that is pushed to this tag',
+  },
   'poll-interval': {
+    group: 'Automatic updates',
     type: 'string',
     value: 'TIME',
     summary: 'how often one node checks the tag (5m for a new channel)',
   },
   ...startFlags,
   'ssh-key': {
+    group: 'Connection',
     type: 'string',
     value: 'FILE',
     summary: 'SSH key for nodes that run muster 0.1.0, which are upgraded over SSH',
