@@ -21,7 +21,7 @@ export interface NewFolder {
   readonly settings: SiteSettings
   readonly config: string
   /** More files, by their paths in the folder. */
-  readonly files?: Readonly<Record<string, string>> | undefined
+  readonly files?: Readonly<Record<string, string | Uint8Array>> | undefined
   /** Writes the keys into `secrets/`, which exists by then. */
   readonly writeKeys: () => Promise<void>
 }
@@ -42,7 +42,7 @@ export async function createFolder(
     // Of two commands that run at the same time, this fails for one.
     await mkdir(secrets, { mode: 0o700 })
     undo.defer(() => rm(secrets, { recursive: true }))
-    const write = async (name: string, text: string): Promise<void> => {
+    const write = async (name: string, text: string | Uint8Array): Promise<void> => {
       signal.throwIfAborted()
       const path = undo.adopt(join(directory, name), (each) => rm(each, { force: true }))
       await writeFile(path, text, { mode: 0o600, flush: true })

@@ -1,0 +1,63 @@
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: attachments
+  annotations: { muster/backup-interval: 15m }
+spec:
+  accessModes: [ReadWriteOnce]
+  storageClassName: local-path
+  resources: { requests: { storage: 5Gi } }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: web }
+spec:
+  strategy: { type: Recreate } # the old version must stop before the new one migrates the database
+  selector: { matchLabels: { app: web } }
+  template:
+    metadata: { labels: { app: web } }
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # The image starts as root, and runs PHP as the user nginx.
+      securityContext: { seccompProfile: { type: RuntimeDefault } }
+      containers:
+        - name: kanboard
+          image: docker.io/kanboard/kanboard:v1.2.58
+          env:
+            - { name: DB_DRIVER, value: postgres }
+            - { name: DB_HOSTNAME, value: db }
+            - { name: DB_USERNAME, value: kanboard }
+            - { name: DB_NAME, value: kanboard }
+            - name: DB_PASSWORD
+              valueFrom: { secretKeyRef: { name: database, key: password } }
+          ports: [{ name: http, containerPort: 80 }]
+          # Only readiness depends on the database, since a restart would not bring it back.
+          readinessProbe: { httpGet: { path: /healthcheck.php, port: http }, timeoutSeconds: 5 }
+          livenessProbe: { tcpSocket: { port: http }, initialDelaySeconds: 60 }
+          resources:
+            requests: { cpu: 50m, memory: 128Mi }
+            limits: { memory: 512Mi }
+          volumeMounts: [{ name: data, mountPath: /var/www/app/data }]
+      volumes:
+        - { name: data, persistentVolumeClaim: { claimName: attachments } }
+---
+apiVersion: v1
+kind: Service
+metadata: { name: web }
+spec:
+  selector: { app: web }
+  ports: [{ name: http, port: 80, targetPort: http }]
+---
+# Without a host, it answers at the site's name and at its address.
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: { name: web }
+spec:
+  ingressClassName: traefik
+  rules:
+    - http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend: { service: { name: web, port: { name: http } } }
