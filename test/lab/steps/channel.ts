@@ -39,17 +39,24 @@ export async function checkChannel(lab: Lab, images: string): Promise<void> {
 
   await push(imageIn(images, '9'), generateKeyPairSync('ed25519').privateKey)
   expect(await polled('no image key of this site has signed it')).toMatchObject({ image: { version: '1' } })
+  const address = address4Of(lab.hosts.find(({ name }) => name === poller)!.index)
+  expect([
+    ...new Set(
+      requestsOfNodes()
+        .slice(before)
+        .map(({ from }) => from),
+    ),
+  ]).toEqual([address])
 
   // Half of an image's 4 MiB is in the running one.
   await push(imageIn(images, '2'))
   await reaches('2', 'done')
   expect(names.map((name) => versionOn(lab, name))).toEqual(names.map(() => '2'))
   const asked = requestsOfNodes().slice(before)
-  const { index } = lab.hosts.find(({ name }) => name === poller)!
-  expect([...new Set(asked.map(({ from }) => from))]).toEqual([address4Of(index)])
-  expect(asked.reduce((sum, { bytes }) => sum + bytes, 0) / 2 ** 20).toSatisfy(
-    (size: number) => size > 2 && size < 3,
-  )
+  const mebibytes = (some: typeof asked): number => some.reduce((sum, { bytes }) => sum + bytes, 0) / 2 ** 20
+  expect(mebibytes(asked)).toSatisfy((size: number) => size > 2 && size < 3)
+  // While the poller is offline, the next node may read the tag, but it has no reason to download the image.
+  expect(mebibytes(asked.filter(({ from }) => from !== address))).toBeLessThan(0.1)
 
   await push(first)
   await polled('it is not newer than 2')
