@@ -215,7 +215,7 @@ export const hostFlag: Flag = {
   group: 'Connection',
   type: 'string',
   value: 'ADDRESS',
-  summary: 'a remote machine, over SSH, for example admin@192.0.2.7 ($MUSTER_HOST)',
+  summary: 'a node of the site folder, or admin@192.0.2.7 for SSH ($MUSTER_HOST)',
 }
 
 /** Flags of every command that talks to an agent. */

@@ -1,15 +1,13 @@
-import { createHash } from 'node:crypto'
-import { chmodSync, createWriteStream, existsSync, mkdirSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { Transform } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { pipeline } from 'node:stream/promises'
 import { MusterError } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
 import { architectureNamed, architectures } from '../system/architectures.ts'
 import { replaceFile } from '../system/files.ts'
 import { cacheHome } from '../system/cache-home.ts'
 import type { Download } from '../system/download.ts'
+import { saveDownload } from './save-download.ts'
 
 /** The release that hints name. */
 export const k3sVersion = 'v1.36.3'
@@ -19,9 +17,6 @@ const releases = 'https://github.com/k3s-io/k3s/releases/download'
 
 /** What `--k3s` and `--airgap` take in place of a path. */
 const versionPattern = /^v\d+\.\d+\.\d+(\+k3s\d+)?$/
-
-/** How often the progress of a download is reported. */
-const reportIntervalMs = 5_000
 
 /** A file of a release: the program, or the images of the pods that it starts itself. */
 export type K3sAsset = 'program' | 'airgap'
@@ -69,7 +64,12 @@ export async function k3sFile(
   const { openUrl, shownUrl } = await import('../system/download.ts')
   const { connectionFault } = await import('../system/tunnel.ts')
   const open = (asset: string): Promise<Download> =>
-    openUrl(`${from}/${asset}`, { environment, signal, say: (line) => stderr.write(`${line}\n`) })
+    openUrl(`${from}/${asset}`, {
+      environment,
+      signal,
+      staysOnHttps: from.startsWith('https:'),
+      say: (line) => stderr.write(`${line}\n`),
+    })
   try {
     const sums = await text((await open(`sha256sum-${architecture}.txt`)).body)
     const sum = sums
@@ -80,7 +80,7 @@ export async function k3sFile(
     stderr.write(`downloading ${name} from release ${tag}\n`)
     mkdirSync(directory, { recursive: true })
     await replaceFile(path, async (part) => {
-      const found = await download(await open(name), part, signal, (line) =>
+      const found = await saveDownload(await open(name), part, signal, (line) =>
         stderr.write(`${name}: ${line}\n`),
       )
       if (found !== sum) throw new Error(`the checksum of ${name} is ${found}, not ${sum}`)
@@ -91,29 +91,4 @@ export async function k3sFile(
     const detail = `${shownUrl(from)}: ${connectionFault(error)}`
     throw new MusterError('ERR_K3S_RELEASE', { version: tag, detail }, { cause: error })
   }
-}
-
-/** Writes a response to a file, and returns its SHA-256. */
-async function download(
-  { body, bytes: total }: Download,
-  path: string,
-  signal: AbortSignal,
-  report: (line: string) => void,
-): Promise<string> {
-  const hash = createHash('sha256')
-  let [bytes, reportedAt] = [0, performance.now()]
-  const count = new Transform({
-    transform(chunk: Buffer, _, done): void {
-      hash.update(chunk)
-      bytes += chunk.length
-      if (performance.now() - reportedAt > reportIntervalMs) {
-        reportedAt = performance.now()
-        const share = total > 0 ? ` of ${(total / 1e6).toFixed(0)}` : ''
-        report(`${(bytes / 1e6).toFixed(0)}${share} MB`)
-      }
-      done(null, chunk)
-    },
-  })
-  await pipeline(body, count, createWriteStream(path, { mode: 0o600, flush: true }), { signal })
-  return hash.digest('hex')
 }

@@ -25,7 +25,7 @@ export const signingFlags: Readonly<Record<'key' | 'passphrase-file', Flag>> = {
     type: 'string',
     value: 'FILE',
     inSite: (site) => site.path('operatorKey'),
-    summary: 'the operator key, from `muster config init` or `muster token new`',
+    summary: 'the operator key (default: that of the site folder)',
   },
   ...passphraseFlag,
 }

@@ -13,7 +13,7 @@ const networkd =
 const timers = 'Use the `reconcile` stage, which runs hourly, or a systemd timer.'
 const timesyncd = 'Set the time servers with `timesyncd: {NTP: …}` in a stage.'
 const atBoot = 'Use `runcmd`, which runs at every boot.'
-const kernelArguments = 'Build kernel arguments into the image: `npm run image -- --kernel-arguments …`.'
+const kernelArguments = 'Build kernel arguments into the image: `muster iso --kernel-arguments …`.'
 
 const containerd =
   'k3s reads /etc/rancher/k3s/registries.yaml and /var/lib/rancher/k3s/agent/etc/containerd/config-v3.toml.tmpl.'

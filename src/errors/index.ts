@@ -383,7 +383,7 @@ const catalogue = {
   },
   ERR_VM_IMAGE: {
     message: 'The image {path} cannot be used: {detail}.',
-    hint: 'Build one with `muster image build`, or with `npm run image` in a checkout.',
+    hint: 'Make one with `muster iso` or `muster image build`.',
     exitCode: 1,
   },
   ERR_VM_START: {
@@ -487,6 +487,11 @@ const catalogue = {
   ERR_BASE_IMAGE: {
     message: '{source} cannot be used as a base image: {detail}.',
     hint: 'Check the name, or download it again. Base images end in `.base`, and come from `muster image build --as-base`. Nothing was changed.',
+    exitCode: 1,
+  },
+  ERR_BASE_DOWNLOAD: {
+    message: 'The base image of this release could not be downloaded from {url}: {detail}.',
+    hint: 'Try again, or copy the file to this computer and pass it with `--base FILE`. `--base none` builds an image instead. Nothing was changed.',
     exitCode: 1,
   },
   ERR_BASE_PUBLISHER: {
@@ -1048,7 +1053,7 @@ const catalogue = {
   },
   ERR_SITE_ARCHITECTURE: {
     message: 'Not all nodes can run this image: {detail}.',
-    hint: 'Add an image for their architecture with another `--site`, or skip them with `--without {name}`. No rollout was started.',
+    hint: 'Add an image for their architecture with another `--image`, or skip them with `--without {name}`. No rollout was started.',
     exitCode: 1,
   },
   ERR_IMAGE_SET: {

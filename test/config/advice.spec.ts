@@ -36,7 +36,7 @@ it.each([
   ],
   [
     'packages: [vim]',
-    'packages: is not supported by muster and has no effect|Build them into the image: `npm run image -- --packages NAME`.',
+    'packages: is not supported by muster and has no effect|Build them into the image: `muster iso --base none --packages NAME`.',
   ],
   [
     'ntp: {}',

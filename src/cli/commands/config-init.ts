@@ -7,7 +7,7 @@ import { defaultSpec } from '../../core/model/spec.ts'
 import { membersMax } from '../../core/model/limits.ts'
 import { MusterError, unreadable } from '../../errors/index.ts'
 import { usage, wholeNumber } from '../arguments.ts'
-import type { Command, Flag, Invocation } from '../command.ts'
+import { type Command, type Flag, inGroup, type Invocation } from '../command.ts'
 import { k3sVersion } from '../k3s-release.ts'
 import { type Asker, askerOf } from '../questions.ts'
 import { relayFlag, relaysOf } from '../relay-flag.ts'
@@ -28,11 +28,13 @@ const spareMachines = 2
 export const newSiteFlags: Readonly<Record<string, Flag>> = {
   machines: { type: 'string', value: 'N', summary: 'number of machines that bootstrap the cluster' },
   join: {
+    group: 'Installation',
     type: 'string',
     value: 'N',
     summary: `number of machines that may join within ${voucherDays} days (default: --machines plus ${spareMachines})`,
   },
   with: {
+    group: 'Installation',
     type: 'string',
     value: 'METHOD',
     choices: ['iso', 'package'],
@@ -45,6 +47,7 @@ export const newSiteFlags: Readonly<Record<string, Flag>> = {
     summary: 'SSH key for admin (`iso` only): a public key, a file, github:NAME, or none',
   },
   encrypt: {
+    group: 'Installation',
     type: 'string',
     value: 'HOW',
     choices: ['tpm', 'none'],
@@ -58,22 +61,25 @@ export const newSiteFlags: Readonly<Record<string, Flag>> = {
   },
   address: { type: 'string', value: 'IP', summary: 'a free address on the LAN for the applications' },
   'api-address': {
+    group: 'Network',
     type: 'string',
     value: 'IP',
     summary: 'a free address on the LAN, at which kubectl reaches any server',
   },
   'webhook-url': {
+    group: 'Alerts',
     type: 'string',
     value: 'URL',
     summary: 'where alerts go: ntfy, Slack, Alertmanager or JSON (in a script, none)',
   },
   'heartbeat-url': {
+    group: 'Alerts',
     type: 'string',
     value: 'URL',
     summary: 'a URL that expects a call every 5 minutes (in a script, none)',
   },
   ...relayFlag,
-  ...lockFlags,
+  ...inGroup('Operator key', lockFlags),
 }
 
 export const configInitCommand: Command = {
@@ -92,6 +98,7 @@ and a voucher, so it is readable only by you. Existing files are never overwritt
     },
     ...newSiteFlags,
     key: {
+      group: 'Operator key',
       aliases: ['operator-key'],
       type: 'string',
       value: 'FILE',
@@ -136,10 +143,16 @@ export interface SiteDraft extends Pick<Site, 'method' | 'isEncrypted' | 'machin
 }
 
 /** Asks what the flags leave open, and makes the configuration and key of a new site. It writes nothing. */
-export async function askForSite(invocation: Invocation, asker: Asker, path: string): Promise<SiteDraft> {
+export async function askForSite(
+  invocation: Invocation,
+  asker: Asker,
+  path: string,
+  extend = (text: string): string => text,
+): Promise<SiteDraft> {
   const draft = await draftSite(invocation, asker)
-  await refuseFaults(path, draft.text, draft.method, invocation.terminal)
-  return draft
+  const text = extend(draft.text)
+  await refuseFaults(path, text, draft.method, invocation.terminal)
+  return { ...draft, text }
 }
 
 /** The same, for a caller that adds to the configuration before it is validated. */
@@ -370,7 +383,7 @@ function nextSteps({
   hasRelay: boolean
 }): string {
   const muster = spelledMuster()
-  const build = `  build the ISO, in a checkout     sudo npm run image -- --config ${path} --k3s ${k3sVersion}`
+  const build = `  build the ISO                    ${muster} image build --config ${path} --k3s ${k3sVersion}`
   const isoSteps = isEncrypted
     ? `  make the Secure Boot keys        ${muster} image keys keys
 ${build} --secure-boot keys

@@ -1,7 +1,7 @@
 import { generateKeyPairSync } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
-import { basename, isAbsolute, join, relative, resolve } from 'node:path'
+import { basename, dirname, isAbsolute, join, relative, resolve } from 'node:path'
 import type { GivenKeys } from '../../client/folder/adopt.ts'
 import type { NewFolder } from '../../client/folder/create.ts'
 import { layout, SiteFolder } from '../../client/folder/site-folder.ts'
@@ -9,6 +9,7 @@ import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { usage } from '../arguments.ts'
 import type { Command, Invocation } from '../command.ts'
 import type { KairosExtras } from '../from-kairos.ts'
+import { published } from '../iso/published.ts'
 import { isK3sVersion, k3sVersion } from '../k3s-release.ts'
 import { askerOf } from '../questions.ts'
 import { newSiteFlags, packageSteps, askForSite, type SiteDraft } from './config-init.ts'
@@ -26,17 +27,30 @@ drops. See docs/guides/site-folder.md.`,
     name: { type: 'string', value: 'NAME', summary: 'display name of the site (default: that of DIR)' },
     ...newSiteFlags,
     k3s: {
+      group: 'Installation',
       type: 'string',
       value: 'VERSION',
       summary: `k3s for the ISO: a version, a path, or none (in a script, ${k3sVersion})`,
     },
-    base: { type: 'string', value: 'SOURCE', summary: 'base image that the ISO is made from' },
+    base: {
+      group: 'Installation',
+      type: 'string',
+      value: 'SOURCE',
+      summary: 'base image that the ISO is made from',
+    },
+    template: {
+      type: 'string',
+      value: 'DIR',
+      summary: 'start from the settings and files of a folder, such as an example',
+    },
     config: {
+      group: 'Existing files and keys',
       type: 'string',
       value: 'FILE',
       summary: 'adopt the site with this configuration (`-` for stdin)',
     },
     from: {
+      group: 'Existing files and keys',
       type: 'string',
       value: 'FILE…',
       multiple: true,
@@ -44,19 +58,31 @@ drops. See docs/guides/site-folder.md.`,
       summary: "convert Kairos' cloud-configs (`-` for stdin)",
     },
     key: {
+      group: 'Existing files and keys',
       aliases: ['operator-key'],
       type: 'string',
       value: 'FILE',
       summary: 'the key to adopt; for a new site, a file to keep it in instead of DIR',
     },
-    'signing-key': { type: 'string', value: 'FILE', summary: 'an existing key that signs images' },
-    'secure-boot': { type: 'string', value: 'DIR', summary: 'existing keys for Secure Boot' },
+    'signing-key': {
+      group: 'Existing files and keys',
+      type: 'string',
+      value: 'FILE',
+      summary: 'an existing key that signs images',
+    },
+    'secure-boot': {
+      group: 'Existing files and keys',
+      type: 'string',
+      value: 'DIR',
+      summary: 'existing keys for Secure Boot',
+    },
   },
   examples: [
     'muster init shop',
     'muster init shop --machines 3 --ssh-key github:NAME --erase always',
+    'muster init shop --template examples/shop',
     'muster init shop --from server.yaml worker.yaml --machines 3',
-    'muster init shop --config site.yaml --operator-key muster-operator.key --signing-key .cache/image/signing.key',
+    'muster init shop --config site.yaml --operator-key muster-operator.key --signing-key signing.key',
   ],
   run: init,
 }
@@ -121,22 +147,32 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
   const isOutside = inFolder.startsWith('..') || isAbsolute(inFolder)
   if (!isOutside && !inFolder.endsWith('.key'))
     throw usage('--operator-key: inside the folder, its name must end in .key, so that Git ignores it')
+  if (flags.isSet('template') && flags.isSet('from')) throw usage('pass either --template or --from')
+  const { readTemplate, withTemplate } = await import('../../client/folder/template.ts')
+  const source = flags.text('template')
+  const template = source === undefined ? undefined : readTemplate(source)
+  const warn = (message: string): void => void typed.terminal.stderr.write(`warning: ${message}\n`)
+  const extend = template && ((config: string): string => withTemplate(config, template, warn))
   using asker = askerOf(invocation)
   const { text, operatorKey, method, isEncrypted, kairos }: SiteDraft & { kairos?: KairosExtras } =
     flags.isSet('from')
       ? await (await import('../from-kairos.ts')).askForKairosSite(invocation, asker)
-      : await askForSite(invocation, asker, layout.config)
+      : await askForSite(invocation, asker, layout.config, extend)
   const question = 'Which k3s goes on the ISO: a version, a path, or `none`?'
   // A base image brings its own.
-  const hasK3s = flags.isSet('k3s') || (method === 'iso' && (flags.text('base') ?? 'none') === 'none')
+  const isBuilt = (flags.text('base') ?? published().bases[0]?.url ?? 'none') === 'none'
+  const hasK3s = flags.isSet('k3s') || (method === 'iso' && isBuilt)
   const k3s = hasK3s && k3sOf(await asker.ask({ flag: 'k3s', question, usual: k3sVersion, isOptional: true }))
+  const apps = Object.keys(template?.files ?? {}).filter((path) => /^[^/]+\/app\.yaml$/.test(path))
+  const iso = `muster iso${' --app RELEASE'.repeat(apps.length)}`
   const steps = [
     flags.isSet('relay') && "  muster relay key           prints the line for the relay's --keys file",
     isEncrypted &&
       !keys.secureBoot &&
       '  muster image keys          makes the Secure Boot keys (docs/guides/secure-boot.md)',
+    ...apps.map((path) => `  ${`muster app build ${dirname(path)}`.padEnd(26)} prints the path of a release`),
     method === 'iso'
-      ? kairos?.isoSteps || '  muster iso                 write the ISO to a stick, and boot the machines'
+      ? kairos?.isoSteps || `  ${iso.padEnd(26)} write the ISO to a stick, and boot the machines`
       : packageSteps(layout.config),
     '  muster kubeconfig --wait   finds the machines, and sets up kubectl',
   ]
@@ -147,7 +183,7 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
       ...(flags.isSet('key') && { operatorKey: isOutside ? keyPath : inFolder }),
     },
     config: text,
-    files: kairos?.files,
+    files: kairos?.files ?? template?.files,
     complete: kairos?.complete,
     nextSteps: steps.filter(Boolean).join('\n'),
     writeKeys: async () => {
@@ -163,7 +199,7 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
 
 async function adopt({ flags, terminal }: Invocation, site: SiteFolder, keys: GivenKeys): Promise<Draft> {
   const { adopted } = await import('../../client/folder/adopt.ts')
-  const stray = ['name', 'from', ...Object.keys(newSiteFlags)].find((name) => flags.isSet(name))
+  const stray = ['name', 'from', 'template', ...Object.keys(newSiteFlags)].find((name) => flags.isSet(name))
   if (stray !== undefined) throw usage(`--${stray} is for a new site, and has no effect with --config`)
   const path = flags.text('config') ?? ''
   const config = textOfBytes(path, await readGivenBytes(path, terminal.stdin))

@@ -44,10 +44,10 @@ export const recipeFlags: Readonly<Record<string, Flag>> = Object.fromEntries(
 export const isoCommand: Command = {
   path: ['iso'],
   summary: "Make the ISO that installs and upgrades a site's machines",
-  description: `With --base, verifies a base image and adds your configuration and image key. That takes seconds, on any system and
-without root. Without a base, builds the image as \`muster image build\` does, with k3s and its container images. A site
-folder remembers the flags, so the next ISO needs only those that change. Once the site runs, machines from its ISO only
-join. The ISO contains the token, so keep it private.`,
+  description: `Verifies a base image, by default that of this release, and adds your configuration and image key. That takes seconds,
+on any system and without root. If no base fits, builds the image as \`muster image build\` does, with k3s and its
+container images. A site folder remembers the flags, so the next ISO needs only those that change. Once the site runs,
+machines from its ISO only join. The ISO contains the token, so keep it private.`,
   flags: isoFlags,
   examples: [
     'muster iso',

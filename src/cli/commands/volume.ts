@@ -152,7 +152,7 @@ deleted is created again. If the command is interrupted, the restore goes on.`,
       },
       ...changeFlags,
     },
-    examples: ['muster volume restore shop/db --at 3h', 'muster volume restore shop/db --to-dir db'],
+    examples: ['muster volume restore shop/db --at 3h', 'muster volume restore shop/db --to-dir out/db'],
     run: async (invocation) => {
       const { flags, words, terminal } = invocation
       const directory = flags.text('to-dir')

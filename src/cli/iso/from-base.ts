@@ -1,5 +1,5 @@
 import { readFileSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { apiVersion } from '../../api/resources.ts'
 import { compareVersions } from '../../core/model/version.ts'
 import { MusterError, unreadable, usage } from '../../errors/index.ts'
@@ -10,13 +10,15 @@ import { parseKernelArguments } from '../../os/image/kernel-arguments.ts'
 import { openSecrets } from '../../os/image/open-secrets.ts'
 import { signingKey } from '../../os/image/signing.ts'
 import { architectures } from '../../system/architectures.ts'
+import { version as ownVersion } from '../../version.ts'
 import { archOf, imageDirectory } from '../arch-flag.ts'
 import { checkAgainstIso } from '../checked-config.ts'
-import type { Invocation } from '../command.ts'
+import type { FlagValues, Invocation } from '../command.ts'
 import { buildFlags, checkVersion, extensionsOf, type Needs } from '../commands/image-build.ts'
 import { imageKeyPath } from '../image-key.ts'
 import { giveToCaller, makeOutput } from '../image-output.ts'
 import { formatOf, printResource } from '../render.ts'
+import { published } from './published.ts'
 
 /** Flags of a build that also apply to a base. */
 const commonFlags = new Set([
@@ -55,8 +57,10 @@ export async function fromBase(
   ].join(' ')
   const extensions = extensionsOf(invocation)
   for (const warning of openSecrets(kernelArguments.split(' '), [])) say(`warning: ${warning}`)
-  const trusted = trustedPublisher(invocation)
-  if (trusted === undefined && /^http:/i.test(source))
+  const isPlain = /^http:/i.test(source)
+  const claimsRelease = basename(source).startsWith(`muster-${ownVersion}-`)
+  const trusted = trustedPublisher(invocation) ?? (isPlain || claimsRelease ? published().key : undefined)
+  if (trusted === undefined && isPlain)
     throw usage("plain HTTP does not prove who sends the base: pass its publisher's key with --base-key FILE")
   const architecture = archOf(invocation) ?? 'x86_64'
   const download = { environment: terminal.environment, signal, say, staysOnHttps: trusted === undefined }
@@ -71,6 +75,14 @@ export async function fromBase(
       detail: `it is version ${base.header.version}, which is older than the ${lowest} of the last ISO`,
       remedy: 'name it with --base if you want to go back',
     })
+  if (
+    lowest !== undefined &&
+    publisher === published().key &&
+    compareVersions(base.header.version, ownVersion) < 0
+  )
+    say(
+      `warning: the folder remembers the base ${base.header.version}. For ${ownVersion}, pass its file with --base`,
+    )
   const variant = base.header.extensions?.filter((name) => name !== 'qemu-guest-agent') ?? []
   const version = checkVersion(await versionFor(base.header.version, variant))
   const output = flags.text('out') ?? imageDirectory(architecture, site)
@@ -95,8 +107,10 @@ export async function fromBase(
   })
   const isoBytes = statSync(path).size
   giveToCaller([path], terminal)
-  if (trusted === undefined)
+  if (trusted === undefined && publisher !== published().key) {
+    if (published().key !== undefined) say('warning: this base is not signed by the publisher of this muster')
     say(`trusting the base's publisher on first use; compare its key with the published one: ${publisher}`)
+  }
   await site?.changeSettings({ baseKey: publisher })
   const resource = {
     apiVersion,
@@ -118,14 +132,20 @@ function refuseBuildFlags({ flags }: Invocation, needs: Needs): void {
     throw usage(
       'Secure Boot and disk encryption need an image that is built with your keys: pass --base none',
     )
-  for (const [name, flag] of Object.entries(buildFlags)) {
+  const name = buildOnlyFlag(flags)
+  if (name !== undefined)
+    throw usage(
+      `--${name} cannot change a base image: leave it out (--forget ${name}, if the folder remembers it), or build with --base none`,
+    )
+}
+
+/** The first of these flags that no base can satisfy. */
+export function buildOnlyFlag(flags: FlagValues): string | undefined {
+  return Object.entries(buildFlags).find(([name, flag]) => {
     const value = flags.text(name)
     const isGiven = flag.default === undefined ? flags.isSet(name) : value !== flag.default
-    if (isGiven && !commonFlags.has(name) && !(name === 'k3s' && value === 'none'))
-      throw usage(
-        `--${name} cannot change a base image: leave it out (--forget ${name}, if the folder remembers it), or build with --base none`,
-      )
-  }
+    return isGiven && !commonFlags.has(name) && !(name === 'k3s' && value === 'none')
+  })?.[0]
 }
 
 function trustedPublisher({ flags, site }: Invocation): string | undefined {

@@ -13,6 +13,7 @@ import type { Invocation } from '../command.ts'
 import { build, needsOf, withK3s } from '../commands/image-build.ts'
 import { imageKeyPath } from '../image-key.ts'
 import { k3sVersion } from '../k3s-release.ts'
+import { defaultBase, withLastingBuild } from './default-base.ts'
 import { prepareDisk, renewDisks } from './disk.ts'
 import { fromBase } from './from-base.ts'
 import { architecturesOf, type Made, saveRecipe, type Step, stepOf, versionOf } from './recipe.ts'
@@ -21,7 +22,8 @@ import { architecturesOf, type Made, saveRecipe, type Step, stepOf, versionOf } 
  * Makes an ISO for each architecture, and returns their paths.
  * @param above versions that theirs must exceed
  */
-export async function makeIsos(typed: Invocation, above: readonly string[] = []): Promise<readonly string[]> {
+export async function makeIsos(given: Invocation, above: readonly string[] = []): Promise<readonly string[]> {
+  const typed = withLastingBuild(given)
   const { site, flags } = typed
   const path = flags.text('config')
   if (path === undefined) throw usage('run this in a site folder (`muster init NAME`), or pass --config FILE')
@@ -54,7 +56,8 @@ async function makeIso(
   const invocation = { ...typed, flags: step?.flags ?? typed.flags }
   const { flags } = invocation
   const needs = await needsOf(config)
-  const source = flags.text('base') ?? (terminal.environment['MUSTER_BASE'] || 'none')
+  const source =
+    flags.text('base') ?? (terminal.environment['MUSTER_BASE'] || (await defaultBase(invocation, needs)))
   if (source === 'none' && flags.isSet('base-key')) throw usage('--base-key needs --base')
   const disk = flags.text('disk') as DiskFormat | undefined
   if (disk !== undefined) await prepareDisk(invocation, disk, needs)
@@ -108,6 +111,7 @@ async function appsOf(
   if (flags.isSet('board')) {
     if (flags.isSet('app'))
       throw usage('a card image carries no applications: use `muster app apply` or a stick')
+    terminal.stderr.write('warning: with --board, neither the card nor the arm64 ISO has the applications\n')
     return { apps: earlier, addApps: async () => undefined }
   }
   const { appsForIso } = await import('../apps/media.ts')

@@ -42,11 +42,15 @@ export interface Step {
 
 /** The architectures to build: the one that was typed, or all that the site has. */
 export function architecturesOf({ flags, site }: Invocation): readonly string[] {
-  if (flags.isSet('arch') || flags.isSet('board')) return [flags.text('arch') ?? 'arm64']
+  if (isOneArchitecture(flags)) return [flags.text('arch') ?? 'arm64']
   const { architectures = [] } = site?.settings().image ?? {}
   if (architectures.length > 1 && ofArchitecture.some((name) => isLocalFile(flags, name)))
     throw usage('this site has two architectures, and a file is for one of them: pass --arch')
   return architectures.length > 0 ? architectures : ['amd64']
+}
+
+function isOneArchitecture(flags: FlagValues): boolean {
+  return flags.isSet('arch') || flags.isSet('board')
 }
 
 function isLocalFile(flags: FlagValues, name: string): boolean {
@@ -151,8 +155,8 @@ function changed(
   for (const name of remembered.filter((each) => isTyped(typed, each))) {
     const { type, multiple } = command.flags?.[name] ?? {}
     const values = flags.texts(name).map((value) => stored(site, name, value))
-    const isOwn = ofArchitecture.includes(name) && !isFirst(site, architecture) && flags.isSet('arch')
-    Object.assign(isOwn || (name === 'board' && !isFirst(site, architecture)) ? second : first, {
+    const isOwn = ofArchitecture.includes(name) && !isFirst(site, architecture) && isOneArchitecture(flags)
+    Object.assign(isOwn ? second : first, {
       [name]: type === 'boolean' || (multiple ? values : values[0]),
     })
   }

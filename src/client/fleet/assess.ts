@@ -19,7 +19,7 @@ const withoutStatus = {
   missing: verdict(
     'silent',
     'Its off-site target has no status.',
-    'Its servers need muster 0.5.0. Drop a retired site with `muster fleet remove`.',
+    'A site writes one once it runs, with muster 0.5.0 or later. Drop a retired site with `muster fleet remove`.',
   ),
   oversized: verdict('invalid', `Its status is larger than ${statusLimits.bytes / 1_024} KiB.`, checkWriters),
   malformed: verdict('invalid', 'Its status is malformed.', checkWriters),

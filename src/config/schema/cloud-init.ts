@@ -7,7 +7,7 @@ import { growPartSchema, runCommandsSchema } from './system.ts'
 const files = 'Create the file with `write_files`.'
 const certificates =
   'Use `write_files` to put each certificate in `/usr/local/share/ca-certificates/NAME.crt`.'
-const image = 'Build them into the image: `npm run image -- --packages NAME`.'
+const image = 'Build them into the image: `muster iso --base none --packages NAME`.'
 
 /** Keys that muster ignores, and what to use instead; empty: no replacement is needed. */
 export const idleKeys: Readonly<Record<string, string>> = {

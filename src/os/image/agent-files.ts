@@ -87,10 +87,13 @@ async function compiledParts(kit: ImageKit, work: string, architecture: Architec
   return readFileSync(join(work, parts))
 }
 
-/** koffi's binary for a platform. The components include Node. */
+/** koffi's binary for a platform, and Node's licence. The components include Node. */
 export function nativeFiles({ platform, koffi, node }: NativePackages): ProgramFiles {
   return {
-    files: moduleFiles(`@koromix/koffi-${platform}`, koffi),
+    files: {
+      ...moduleFiles(`@koromix/koffi-${platform}`, koffi),
+      'NOTICES.node': readFileSync(join(node, 'LICENSE'), 'base64'),
+    },
     components: [koffi, node].map(npmComponent),
   }
 }

@@ -172,11 +172,16 @@ class Rehearsal {
   #checkCommand(path: Path, command: string): void {
     if (installsPackages(command)) {
       const message = 'installs packages, but the OS image is immutable'
-      this.#report(path, message, 'warning', 'Add them to the image: `npm run image -- --packages NAME`.')
+      this.#report(
+        path,
+        message,
+        'warning',
+        'Add them to the image: `muster iso --base none --packages NAME`.',
+      )
     }
     for (const { program, package: name } of missingPrograms(command)) {
       if ([...this.#written].some((file) => file.endsWith(`/${program}`))) continue
-      const suggestion = `Build it with \`npm run image -- --packages ${name}\`, unless you already did.`
+      const suggestion = `Build it with \`muster iso --base none --packages ${name}\`, unless you already did.`
       this.#report(path, `the image has no \`${program}\``, 'warning', suggestion)
     }
   }

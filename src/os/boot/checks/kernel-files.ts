@@ -41,7 +41,7 @@ const modprobe: LineCheck = (text) => {
   const argument = verb === 'blacklist' ? `modprobe.blacklist=${name}` : `${name}.OPTION=VALUE`
   return [
     `this has no effect if ${name} drives hardware in the machine: the module is loaded before the file is written`,
-    `Use \`npm run image -- --kernel-arguments ${argument}\`.`,
+    `Use \`muster iso --kernel-arguments ${argument}\`.`,
   ]
 }
 

@@ -184,7 +184,7 @@ function checkFstab(file: SiteFile): readonly RuleViolation[] {
             file,
             line,
             `the image has no \`mount.${type}\``,
-            `Build it with \`npm run image -- --packages ${helper}\`, unless you already did.`,
+            `Build it with \`muster iso --base none --packages ${helper}\`, unless you already did.`,
           ),
         ]
   })

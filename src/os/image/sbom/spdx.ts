@@ -14,7 +14,8 @@ export const sbomPath: string = `usr/lib/muster/${sbomFile}`
 /** What an SBOM describes. */
 export interface SbomContent {
   readonly version: string
-  readonly distribution: Distribution
+  /** Left out for the program alone. */
+  readonly distribution?: Distribution
   readonly components: readonly Component[]
   readonly epochSeconds: number
 }
@@ -24,13 +25,13 @@ export function encodeSbom({ version, distribution, components, epochSeconds }: 
   const unknown = { downloadLocation: 'NOASSERTION', filesAnalyzed: false }
   const image = {
     SPDXID: 'SPDXRef-Image',
-    name: 'muster-image',
+    name: distribution ? 'muster-image' : 'muster-program',
     versionInfo: version,
     ...unknown,
     primaryPackagePurpose: 'ARCHIVE',
   }
   // Scanners choose the distribution's advisories by this entry.
-  const system = {
+  const system = distribution && {
     SPDXID: 'SPDXRef-OperatingSystem',
     name: distribution.id,
     ...(distribution.version === '' ? {} : { versionInfo: distribution.version }),
@@ -52,22 +53,23 @@ export function encodeSbom({ version, distribution, components, epochSeconds }: 
     relationshipType,
     relatedSpdxElement,
   })
+  const contained = system ? [system, ...packages] : packages
   const content = {
     creationInfo: {
       created: new Date(epochSeconds * 1_000).toISOString().replace('.000', ''),
       creators: [`Tool: muster-${musterVersion}`],
     },
-    packages: [image, system, ...packages],
+    packages: [image, ...contained],
     relationships: [
       relation('SPDXRef-DOCUMENT', 'DESCRIBES', image.SPDXID),
-      ...[system, ...packages].map(({ SPDXID }) => relation(image.SPDXID, 'CONTAINS', SPDXID)),
+      ...contained.map(({ SPDXID }) => relation(image.SPDXID, 'CONTAINS', SPDXID)),
     ],
   }
   const head = {
     spdxVersion: 'SPDX-2.3',
     dataLicense: 'CC0-1.0',
     SPDXID: 'SPDXRef-DOCUMENT',
-    name: `muster-image-${version}`,
+    name: `${image.name}-${version}`,
     documentNamespace: `urn:uuid:${asUuid(sha256(JSON.stringify(content)))}`,
   }
   return Buffer.from(`${JSON.stringify({ ...head, ...content }, undefined, 1)}\n`)
