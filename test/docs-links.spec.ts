@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 
 const top = join(import.meta.dirname, '..')
-const pages = globSync(['*.md', '{docs,simulations,src}/**/*.md'], { cwd: top })
+const pages = globSync(['*.md', '{docs,examples,simulations,src}/**/*.md'], { cwd: top })
 
 function proseOf(page: string): string {
   return readFileSync(join(top, page), 'utf8').replaceAll(/^ *```.*?^ *```$/gms, '')

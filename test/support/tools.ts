@@ -91,7 +91,10 @@ export function findProgram(name: string): string | undefined {
 /** Installs whatever is missing of the tools that CI needs, and of further packages. */
 export async function provideTestTools(...more: readonly Packages[]): Promise<void> {
   for (const packages of [testPackages, ...more]) await providePackages(packages)
+  await provideActionlint()
   await provideHelm()
+  await provideLychee()
+  await provideMdbook()
   await provideMinio()
   await provideNtfy()
   await provideRestic()
@@ -134,6 +137,19 @@ export function provideKubo(): Promise<string> {
 
 export function provideCosign(): Promise<string> {
   return fromCondaForge('cosign', 'cosign', '3.0.4')
+}
+
+export function provideMdbook(): Promise<string> {
+  return fromCondaForge('mdbook', 'mdbook', '0.5.2')
+}
+
+/** Path of lychee, a link checker. */
+export function provideLychee(): Promise<string> {
+  return fromCondaForge('lychee', 'lychee', '0.23.0')
+}
+
+export function provideActionlint(): Promise<string> {
+  return fromCondaForge('actionlint', 'actionlint', '1.7.12')
 }
 
 export function provideSpdxTools(): Promise<string> {
