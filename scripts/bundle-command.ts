@@ -6,6 +6,7 @@ import { replaceFileSync } from '../src/system/files.ts'
 import { embedPage, pageLibrary } from './embed-page.ts'
 import { embedTexts } from './embed-texts.ts'
 import { asciiOnly, leanStart } from './lean-bundle.ts'
+import { packagesOf } from './package/notices.ts'
 import { encodeParts, firstPart, type Part, partsFileOf } from './program/parts-file.ts'
 
 export const commandSource: string = join(import.meta.dirname, '../src/cli/main.ts')
@@ -49,8 +50,7 @@ export async function bundleCommand(
     temporary,
   )
   replaceFileSync(file, (path) => writeFileSync(path, start, { mode: 0o755 }), temporary)
-  const modules = [...chunks.flatMap((chunk) => chunk.moduleIds), pageLibrary]
-  return [...new Set(modules.flatMap((id) => /^\/(.*\/)?node_modules\/(@[^/]+\/)?[^/]+/.exec(id)?.[0] ?? []))]
+  return packagesOf([...chunks.flatMap((chunk) => chunk.moduleIds), pageLibrary])
 }
 
 /** A program as a single ES module. */

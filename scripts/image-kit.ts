@@ -11,6 +11,7 @@ import { npmComponent } from '../src/os/image/sbom/components.ts'
 import { allArchitectures } from '../src/system/architectures.ts'
 import { scratchDirectory } from '../src/system/disposable.ts'
 import { bundleCommand, bundledText, precompileSource } from './bundle-command.ts'
+import { noticesFile, noticesOf } from './package/notices.ts'
 
 if (import.meta.main) await writeKit(process.argv[2] ?? '.')
 
@@ -19,6 +20,7 @@ export async function writeKit(directory: string, native?: NativePackages): Prom
   const bundled = await bundleCommand(join(program.path, 'muster.js'), [], { hasBytecode: false })
   writeFileSync(join(program.path, 'package.json'), '{"type":"module"}\n')
   const koffi = join(repository, 'node_modules/koffi')
+  writeFileSync(join(program.path, noticesFile), noticesOf([...bundled, koffi]))
   const kit: ImageKit = {
     files: { ...filesBelow(program.path), ...moduleFiles('koffi', koffi) },
     components: [...bundled, koffi].map(npmComponent),

@@ -7,7 +7,9 @@ import { overlayDeviceName } from '../../src/core/k3s/files.ts'
 import { agentUnit, configuredLines, deviceUnit, forwarderUnits } from '../../src/os/boot/agent-unit.ts'
 import { kitFile, repository } from '../../src/os/image/kit.ts'
 import { runProgram } from '../../src/os/image/run.ts'
+import { sbomFile } from '../../src/os/image/sbom/spdx.ts'
 import { manualPages } from './manual-pages.ts'
+import { fileOf } from './forms.ts'
 import type { Parts } from './parts.ts'
 import { architectures } from '../../src/system/architectures.ts'
 import { partsFileOf } from '../program/parts-file.ts'
@@ -67,8 +69,11 @@ export async function buildDebianPackage(
   for (const name of ['postinst', 'prerm', 'postrm'])
     write(`DEBIAN/${name}`, { from: new URL(`debian/${name}`, import.meta.url).pathname }, 0o755)
   write('DEBIAN/control', controlOf(parts, architecture))
-  const path = join(output, `muster_${parts.version}_${architecture}.deb`)
-  await runProgram(['dpkg-deb', '--root-owner-group', '-Zxz', `-z${level}`, '--build', tree, path])
+  const path = join(output, fileOf('debian', parts.architecture))
+  await runProgram(['dpkg-deb', '--root-owner-group', '-Zxz', `-z${level}`, '--build', tree, path], {
+    environment: { SOURCE_DATE_EPOCH: String(parts.kit.epochSeconds) },
+  })
+  writeFileSync(`${path}.spdx.json`, parts.sbom)
   return path
 }
 
@@ -96,18 +101,15 @@ Description: peer-to-peer k3s cluster bootstrapper
 }
 
 /** The manual and the licences: the package contains Node and the libraries that are bundled. */
-function writeDocuments(write: (path: string, content: Content) => void, { native }: Parts): void {
+function writeDocuments(write: (path: string, content: Content) => void, { notices, sbom }: Parts): void {
   const documents = 'usr/share/doc/muster'
-  const licence = readFileSync(join(repository, 'LICENSE'), 'utf8')
-  const node = readFileSync(join(native.node, 'LICENSE'), 'utf8')
-  write(
-    `${documents}/copyright`,
-    `muster\n\n${licence}\n\nNode.js and what it contains (/usr/lib/muster/node)\n\n${node}\n
-Libraries in /usr/lib/muster/muster.parts: their notices are in that file.\n`,
-  )
+  write(`${documents}/copyright`, notices)
+  write(`${documents}/${sbomFile}`, sbom)
   const compressed = gzipSync(readFileSync(join(repository, 'CHANGELOG.md')), { level: 9 })
   write(`${documents}/changelog.gz`, compressed)
   const docs = join(repository, 'docs')
   for (const path of globSync(['**/*.*', 'Dockerfile'], { cwd: docs }))
     write(`${documents}/${path}`, { from: join(docs, path) })
+  for (const path of globSync('examples/**/*.*', { cwd: repository }))
+    write(`${documents}/${path}`, { from: join(repository, path) })
 }

@@ -116,7 +116,7 @@ if (isExhaustive) {
 
 it.skipIf(lacking !== '')(`runs as one executable without Node${skipNote(lacking)}`, () =>
   withRoot(false, async (root) => {
-    await root.run('install /shared/muster-*-linux-* /usr/local/bin/muster')
+    await root.run('install /shared/muster-*-linux-*64 /usr/local/bin/muster')
     const said = await root.run(`${firstSteps}\n${runAgent}\n${runLab}`)
     expect(said).toContain(`\nmuster ${version}\n`)
     expect(said).toMatch(/\nNode: +\S+ \(12D3\w+\)/)

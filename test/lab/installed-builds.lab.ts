@@ -35,7 +35,7 @@ it.skipIf(lacking !== '')(
     execFileSync(process.execPath, [join(repository, 'scripts/package.ts'), ...flags])
     shell('dpkg-deb --extract muster_*.deb deb')
 
-    const trusted = ['./muster-*-linux-*', 'deb/usr/lib/muster/node deb/usr/lib/muster/muster.js'].map(
+    const trusted = ['./muster-*-linux-*64', 'deb/usr/lib/muster/node deb/usr/lib/muster/muster.js'].map(
       (muster) => {
         shell(`${muster} image build --firmware none --packages ${packages.join(',')} --compression 1 --out out
 rm -rf root; unsquashfs -d root out/image/root.img usr/bin/node usr/lib/muster`)
