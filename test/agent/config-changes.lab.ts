@@ -16,7 +16,10 @@ import { commandsOfPage } from '../support/page-commands.ts'
 import { timeFactor } from '../support/time-factor.ts'
 
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
-const [print = [], preview = [], apply = []] = commandsOfPage('docs/guides/changing.md')
+const [print = [], preview = [], apply = []] = commandsOfPage(
+  'docs/guides/changing.md',
+  'Apply a file from outside the folder',
+)
 const patience = { timeout: 180_000 * timeFactor, interval: 500 }
 
 describe.skipIf(!canNetns)('a site (skipped without root and network namespaces)', () => {

@@ -4,7 +4,7 @@ import { findCommand, parseCommand, takeHost } from '../../src/cli/arguments.ts'
 import { commands } from '../../src/cli/commands.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
 
-const calls = commandsOfPage('docs/guides/changing.md')
+const calls = commandsOfPage('docs/guides/changing.md', 'Apply a file from outside the folder')
 
 it('has the commands of a change, from the present file to the order', () => {
   expect(calls.map((words) => words.slice(0, 2))).toContainEqual(['config', 'site'])

@@ -17,7 +17,10 @@ import { isReady } from './support/kubernetes.ts'
 import { rolloutUntil } from './support/rollout.ts'
 import { oneLab } from './support/scenarios.ts'
 
-const [print = [], preview = [], apply = []] = commandsOfPage('docs/guides/changing.md')
+const [print = [], preview = [], apply = []] = commandsOfPage(
+  'docs/guides/changing.md',
+  'Apply a file from outside the folder',
+)
 const nodes = ['h1', 'h2', 'h3']
 const isWell = (said: Said): boolean => said.size === nodes.length && [...said.values()].every(isReady)
 

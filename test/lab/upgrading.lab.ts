@@ -18,7 +18,10 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
  * Without those that build a real image, that go to other sites, that are for machines of muster 0.1.0, and that need a
  * registry: steps/channel.ts has these.
  */
-const commands = commandsOfPage('docs/guides/upgrading.md').filter(
+const commands = commandsOfPage(
+  'docs/guides/upgrading.md',
+  'Roll out an image from outside the folder',
+).filter(
   (words) => (words[0] === 'upgrade' || words[0] === 'rollout') && !/--source|oci:/.test(words.join(' ')),
 )
 

@@ -24,14 +24,18 @@ export async function followKeysPage(owner: Owner): Promise<void> {
   }
   const [firstKey = ''] = owner.keyFiles.keys()
   const ours: Record<string, string> = {
-    'muster-operator.key': 'first.key',
+    'secrets/operator.key': 'first.key',
     '3f9c0a7be512': firstKey.slice(0, 12),
     'edge-3': stolen.name,
     rekey: 'rekey --yes',
   }
   if (section === 'The token is lost') owner.secrets.clear()
-  for (const words of commandsOfPage('docs/guides/keys.md', section))
-    await owner.must(words.map((word) => ours[word] ?? word).join(' '), on)
+  for (const words of commandsOfPage('docs/guides/keys.md', section)) {
+    const line = words.map((word) => ours[word] ?? word).join(' ')
+    // The page is written for a site folder, which supplies the key.
+    const lacksKey = /^(operator|rekey|token rotate)/.test(line) && !words.includes('--operator-key')
+    await owner.must(lacksKey ? `${line} --operator-key first.key` : line, on)
+  }
   if (section === 'Before anything happens') await owner.keepKey('second.key')
   await owner.expect([promised[section]], on)
   if (section !== 'An operator key is stolen') return

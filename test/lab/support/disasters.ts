@@ -37,7 +37,11 @@ export function commandsOf(
       .split(',')
       .map((part) => words[part] ?? part)
       .join(',')
-  return commandsOfPage('docs/guides/recovery.md', heading).map((command) => command.map(replaced))
+  // The page is written for a site folder, which supplies the key.
+  return commandsOfPage('docs/guides/recovery.md', heading).map((command) => [
+    ...command.map(replaced),
+    ...(command[0] !== 'backup' || command[1] === 'config' ? ['--operator-key', 'muster-operator.key'] : []),
+  ])
 }
 
 /** Runs a command that has to succeed, and confirms if it asks. Prints how long the API was down for. */
