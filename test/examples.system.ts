@@ -66,7 +66,7 @@ async function pushStandIn(image: string): Promise<void> {
     config: await put('config.v1+json', Buffer.from(configOf([layer], 'amd64'))),
     layers: [await put('layer.v1.tar+gzip', gzipSync(layer))],
   }
-  await uploader.putManifest(manifest, image.split(':')[1]!)
+  await uploader.putManifest(manifest, image.split(':')[1])
 }
 
 beforeAll(async () => {

@@ -131,9 +131,10 @@ describe('what users read', () => {
   const files = [
     // The strings of src/testing are titles of tests.
     ...[...readTree(top, ['src'])].filter(([path]) => !path.startsWith('src/testing/')),
-    ...['README.md', ...pages.map((name) => `docs/${name}`)].map(
-      (path) => [path, readFileSync(`${top}/${path}`, 'utf8')] as const,
-    ),
+    ...[
+      ...globSync(['{README,SECURITY}.md', 'examples/**/*.md'], { cwd: top }),
+      ...pages.map((name) => `docs/${name}`),
+    ].map((path) => [path, readFileSync(`${top}/${path}`, 'utf8')] as const),
   ]
 
   it("uses the field's words", () => {

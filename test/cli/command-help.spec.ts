@@ -33,7 +33,7 @@ describe.each(commands.map((command) => [command.path.join(' '), command] as con
   )
 
   it('lists each flag once, in short lists', () => {
-    expect(lists.flat().toSorted()).toEqual(Object.keys(flagsOf(command)).toSorted())
+    expect(lists.flat().map(String).toSorted()).toEqual(Object.keys(flagsOf(command)).toSorted())
     expect(lists.filter((list) => list.length > listLengthMax)).toEqual([])
   })
 

@@ -1506,7 +1506,8 @@ export const conditionCatalogue = {
         status: 'false',
         reasons: ['VolumeDiskFilling'],
         cause: "A volume's disk is more than 85% full.",
-        action: 'Free some space. Or run `muster volume move`, which stops the pods for the whole copy if no backup fits.',
+        action:
+          'Free some space. Or run `muster volume move`, which stops the pods for the whole copy if no backup fits.',
       },
       {
         status: 'unknown',
