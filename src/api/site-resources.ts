@@ -305,6 +305,8 @@ export interface VolumeItem {
     | 'moving'
     | 'outdated'
     | 'set-aside'
+  /** Its node does not answer. The state follows only after `dead_after`, so that a reboot raises no alert. */
+  readonly isNodeOffline?: boolean
   /** Left out, like all that follows, unless the site backs up volumes. `local`: there is no other machine for a copy. */
   readonly protection?: 'protected' | 'local' | 'pending' | 'unprotected' | 'off' | 'unsupported'
   /** Why it is unprotected, and what to do. Data that is set aside has a problem if its last writes were never saved. */

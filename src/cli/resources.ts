@@ -270,7 +270,10 @@ export function volumesText({ source, items }: VolumeList, view: TableView): str
   const problems = items.flatMap(({ claim, problem, remedy }) =>
     problem ? `${claim}: ${problem}. ${remedy}\n` : [],
   )
-  return formatTable(volumeColumns, items, view) + problems.join('') + note
+  const offline = items
+    .filter(({ state, isNodeOffline }) => state === 'available' && isNodeOffline)
+    .map(({ node }) => `${node} is offline. Unless it returns soon, its volumes become unreachable.\n`)
+  return [formatTable(volumeColumns, items, view), ...new Set(offline), ...problems, note].join('')
 }
 
 const operationColumns: readonly Column<OperationItem>[] = [

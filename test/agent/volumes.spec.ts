@@ -10,6 +10,7 @@ import { Volumes } from '../../src/adapters/k3s/volumes.ts'
 import { StatusEvents } from '../../src/agent/features/events/status-events.ts'
 import { volumesAvailable } from '../../src/agent/features/volumes/condition.ts'
 import { VolumeInventory } from '../../src/agent/features/volumes/inventory.ts'
+import { volumesText } from '../../src/cli/resources.ts'
 import { defaultSpec } from '../../src/core/model/spec.ts'
 import type { NodeView } from '../../src/core/node.ts'
 import type { NodeStatus } from '../../src/core/status/types.ts'
@@ -38,7 +39,7 @@ function newSite() {
       return { status: 201, body: (configMap = request.body ?? configMap) }
     return as === 'server' ? { status: 201, body: { items: world.items } } : { status: 403, body: {} }
   }
-  const start = (self: string) => {
+  const listOn = (self: string) => {
     const view = (): NodeView => {
       const assignments = world.nodes.map((id) => ({
         nodeId: id,
@@ -65,9 +66,13 @@ function newSite() {
       glance: view,
       now: () => world.now,
     })
-    return () => inventory.reconcile().then(() => volumesAvailable(inventory.items(view())))
+    return () => inventory.reconcile().then(() => inventory.items(view()))
   }
-  return { world, start, data: join(root, 'h2', path) }
+  const start = (self: string) => {
+    const list = listOn(self)
+    return () => list().then(volumesAvailable)
+  }
+  return { world, listOn, start, data: join(root, 'h2', path) }
 }
 
 const naming = (reason: string) => ({
@@ -85,6 +90,19 @@ it.each([
   for (const node of ['h1', 'h3']) expect(await start(node)()).toMatchObject({ status: 'true' })
   Object.assign(world, change, { hasApi: false })
   for (const node of ['h1', 'h3']) expect(await start(node)()).toMatchObject(naming(reason))
+})
+
+it('says in the list that a node is offline, while it may still be rebooting', async () => {
+  const { world, listOn, start } = newSite()
+  const text = async () =>
+    volumesText(
+      { apiVersion: 'muster/v1', kind: 'VolumeList', source: 'cluster', items: await listOn('h1')() },
+      {},
+    )
+  expect(await text()).not.toContain('offline')
+  Object.assign(world, { dead: 'h2', now: 30_000 })
+  expect(await text()).toContain('h2 is offline')
+  expect(await start('h1')()).toMatchObject({ status: 'true' })
 })
 
 it('names the volume that a reinstalled machine lacks, until its data is back', async () => {

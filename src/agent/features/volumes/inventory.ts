@@ -59,7 +59,7 @@ export class VolumeInventory {
         node,
         path,
         createdAt,
-        state: missing.some((one) => one.name === name) ? 'missing' : stateOfNode(node, view),
+        ...(missing.some((one) => one.name === name) ? { state: 'missing' } : stateOfNode(node, view)),
       })),
       ...orphaned.map((volume): VolumeItem => ({ ...volume, state: 'orphaned' })),
     ]
@@ -102,10 +102,11 @@ export class VolumeInventory {
 function stateOfNode(
   name: string,
   { chain, membership, door, spec, now, startedAt }: NodeView,
-): VolumeItem['state'] {
-  if (name === nowhere) return 'moving'
+): Pick<VolumeItem, 'state' | 'isNodeOffline'> {
+  if (name === nowhere) return { state: 'moving' }
   const owner = chain.newest?.plan.body.assignments.find((one) => one.name === name)
-  if (owner === undefined || door.banned.includes(owner.nodeId)) return 'stranded'
+  if (owner === undefined || door.banned.includes(owner.nodeId)) return { state: 'stranded' }
   const { liveness = 'dead', since = startedAt } = membersById(membership).get(owner.nodeId) ?? {}
-  return liveness === 'dead' && now - since >= spec.timers.deadAfterMs ? 'unreachable' : 'available'
+  if (liveness !== 'dead') return { state: 'available' }
+  return { state: now - since >= spec.timers.deadAfterMs ? 'unreachable' : 'available', isNodeOffline: true }
 }
