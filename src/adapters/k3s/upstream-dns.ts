@@ -4,6 +4,7 @@ import { nameServerFault, nameServersIn } from '../../core/addresses/name-server
 import type { UpstreamFinding } from '../../core/model/pod-ports.ts'
 import type { K3sSpec } from '../../core/model/spec.ts'
 import { exists, namesIn, readIfPossible, writeDurably } from '../../system/files.ts'
+import { machineMarks } from '../../system/machine-marks.ts'
 import type { KubeApi } from './kube-api.ts'
 import { listAll } from './kube-objects.ts'
 
@@ -109,7 +110,10 @@ export class UpstreamDns {
     if (after !== before) await writeDurably(join(this.#root, ownPath), after, 0o644)
     if (usable.length > 0) return { kind: 'usable', path, servers: usable }
     const all = [...new Set(files.flatMap((file) => nameServersIn(file.text)))]
-    const hasGateway = /^\S+\s+0{8}\s+(?!0{8})\w/m.test(this.#read('/proc/net/route') ?? '')
+    // The gateway of a rehearsal leads nowhere.
+    const hasGateway =
+      this.#read(machineMarks.rehearsal) === undefined &&
+      /^\S+\s+0{8}\s+(?!0{8})\w/m.test(this.#read('/proc/net/route') ?? '')
     return { kind: all.length > 0 || hasGateway ? 'unusable' : 'offline', path, servers: all }
   }
 

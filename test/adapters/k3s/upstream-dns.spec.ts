@@ -67,6 +67,14 @@ it('looks behind a stub resolver', async () => {
   expect(await given()).toBe('nameserver 192.0.2.53\nsearch shop.example\n')
 })
 
+it('misses no name server in a rehearsal, whose gateway leads nowhere', async () => {
+  machineHas()
+  write('proc/net/route', 'eth0\t00000000\t010200C0\t0003\n')
+  write('run/muster/rehearsal', '')
+  await dns.prepare()
+  expect(await reason()).toBe('Offline')
+})
+
 it('restarts CoreDNS once after a late lease, and not for a pulled cable', async () => {
   machineHas()
   await dns.prepare()
