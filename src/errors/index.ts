@@ -135,7 +135,7 @@ const catalogue = {
   },
   ERR_OPERATOR_KEY: {
     message: 'The operator key cannot be used: {detail}.',
-    hint: 'An operator key is a single line that starts with `muster-operator`. `muster token new` creates it together with the token; an unrelated key does not work for that network.',
+    hint: 'An operator key is a single line that starts with `muster-operator`, and is created together with the token. Any other key, or one that was removed, works only after a current operator has added it with `muster operator add`.',
     exitCode: 1,
   },
   ERR_OPERATOR_SELF: {

@@ -75,6 +75,16 @@ function orders(): readonly Statement[] {
 
 const sign = (...words: readonly string[]): ReturnType<FakeAgent['run']> => agent.run(...words, '--key', key)
 
+it('marks the operator key of the site folder', async () => {
+  access = { ...access, operators: ['ab'.repeat(32), operatorKey.publicKey] }
+  writeFileSync(
+    join(agent.directory, 'muster-site.json'),
+    JSON.stringify({ name: 'site', operatorKey: 'operator.key' }),
+  )
+  const ran = await muster(['access'], { MUSTER_SOCKET: agent.socket, MUSTER_SITE: agent.directory })
+  expect(ran.stdout + ran.stderr).toContain(`abababababab…, ${operatorKey.publicKey.slice(0, 12)}… (yours).`)
+})
+
 describe('who waits outside', () => {
   it('is listed with what to compare, and how to let it in', async () => {
     access = { ...access, vouchers: [{ key: 'ab', machines: 9, used: 3, until: '2027-01-31T00:00:00.000Z' }] }

@@ -59,7 +59,7 @@ export async function editSecret(invocation: Invocation): Promise<void> {
   for (const [each, secret] of Object.entries(secrets))
     terminal.stdout.write(`${each}: ${described(secret)}\n`)
   if (name !== undefined)
-    terminal.stderr.write('The site gets this with the next `muster app apply` or stick.\n')
+    terminal.stderr.write('The site gets this with the next `muster app apply`, ISO or stick.\n')
 }
 
 function described({ data, type, labels = {} }: AppSecret): string {

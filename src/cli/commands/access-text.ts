@@ -12,7 +12,7 @@ const admissions: Readonly<Record<AccessResource['admission'], string>> = {
 }
 
 /** What `muster access` prints. */
-export function accessText(access: AccessResource, view: TableView): string {
+export function accessText(access: AccessResource, view: TableView, ownKey?: string): string {
   const { guests, vouchers, banned, now, level, clusterId, self, inForce } = access
   const { admission, operators } = inForce ?? access
   // A node that is not admitted does not know the cluster's settings.
@@ -20,7 +20,7 @@ export function accessText(access: AccessResource, view: TableView): string {
     return `This node is not admitted. Run \`muster node admit ${self.fingerprint} --operator-key FILE\`, here or on a node of the cluster.\n`
   const parts = [
     `Admission: ${admission} (${admissions[admission]}).`,
-    `Operator keys: ${keysText(operators)}.`,
+    `Operator keys: ${keysText(operators, ownKey)}.`,
   ]
   if (banned.length > 0) parts.push(`Banned: ${banned.map(({ name, nodeId }) => name || nodeId).join(', ')}.`)
   const blocked = banned.filter(({ addresses = [] }) => addresses.length > 0)
@@ -53,8 +53,10 @@ export function accessText(access: AccessResource, view: TableView): string {
   return `${text}\n${table}\nCheck that the machine's console shows the same fingerprint, then run \`muster node admit FINGERPRINT --operator-key FILE\`.\n`
 }
 
-function keysText(operators: readonly string[]): string {
-  return operators.length === 0 ? 'none' : operators.map((key) => `${key.slice(0, 12)}…`).join(', ')
+function keysText(operators: readonly string[], ownKey?: string): string {
+  return operators.length === 0
+    ? 'none'
+    : operators.map((key) => `${key.slice(0, 12)}…${key === ownKey ? ' (yours)' : ''}`).join(', ')
 }
 
 function pendingText(wanted: AccessSettings, inForce: AccessSettings): string {

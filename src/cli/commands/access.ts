@@ -24,8 +24,12 @@ export const accessCommands: readonly Command[] = [
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const access = await client.access(optionsOf(invocation))
+      const { readOperatorKey } = await import('../../client/operator.ts')
+      const path = invocation.site?.path('operatorKey')
+      // Reading the settings needs no key.
+      const own = path === undefined ? undefined : await readOperatorKey(path).catch(() => undefined)
       await printResource(invocation.terminal, formatOf(invocation), access, (view) =>
-        accessText(access, view),
+        accessText(access, view, own?.publicKey),
       )
     },
   },

@@ -57,7 +57,7 @@ async function why(invocation: Invocation): Promise<void> {
   const signal = AbortSignal.any([invocation.signal, AbortSignal.timeout(operationsMs)])
   const running = await client.operations({ signal }).catch(() => undefined)
   for (const { title, phase, message } of running?.items ?? [])
-    terminal.stdout.write(line(`Under way: ${title} (${message || phase}).`))
+    terminal.stdout.write(line(`Under way: ${title} (${message?.replace(/\.$/, '') || phase}).`))
 }
 
 /** Prints every change until the command is interrupted. On a terminal, ages keep counting between changes. */

@@ -237,6 +237,11 @@ async function change(invocation: Invocation, method: 'moveVolumes' | 'restoreVo
   invocation.terminal.stdout.write(
     `${options.cancel ? 'Cancelled. The volume is as it was.' : resultText(result)}\n`,
   )
+  if (options.cancel || options.newClaim !== undefined) return
+  for (const namespace of new Set(result.changes.map(({ claim }) => claim.split('/')[0])))
+    invocation.terminal.stderr.write(
+      `Its pods may still be starting: see \`kubectl -n ${namespace} get pods\`.\n`,
+    )
 }
 
 function volumeOptionsOf(invocation: Invocation): VolumeOptions {
