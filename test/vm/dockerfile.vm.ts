@@ -14,7 +14,7 @@ import { startRegistry, type TestRegistry } from '../support/registry.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { provideCosign, provideSpdxTools } from '../support/tools.ts'
 import { buildahEnvironment, provideDebian, stepsOfPage } from './support/containers.ts'
-import { reached, vmUntil, withVms } from './support/machines.ts'
+import { patientSsh, reached, vmUntil, withVms } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { readSlots, runningVersion } from './support/slots.ts'
 import { freePort } from '../../src/lab/vm/free-port.ts'
@@ -129,7 +129,7 @@ muster() {
     process.stdout.write(`${script.split('\n')[0]} …\n${stdout.slice(-1_000)}`)
     return stdout
   }
-  const options = `-p ${sshPort} -i ${directory}/login -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=${directory}/known`
+  const options = `-p ${sshPort} -i ${directory}/login ${patientSsh} -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=${directory}/known`
   await shell(`cp -r ${registry.dockerConfig} docker
 ssh-keygen -q -t ed25519 -N '' -f login
 printf '#!/bin/sh\\nexec %s ${options} "$@"\\n' "$(command -v ssh)" >ssh

@@ -12,7 +12,7 @@ import { inspectImage } from '../../src/os/image/inspect.ts'
 import { freePort } from '../../src/lab/vm/free-port.ts'
 import { isoOf, type VariantName } from './support/images.ts'
 import { installFromHere } from './support/installed-lab.ts'
-import { mustExec, reached, vmUntil } from './support/machines.ts'
+import { mustExec, patientSsh, reached, vmUntil } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
 const name = 'mixed'
@@ -59,7 +59,7 @@ describe.skipIf(isSkipped)(`a site with two architectures${skipNote}`, () => {
   it('and forms a cluster with an x86 machine', async () => {
     const lab = openVmLab(name)
     const ssh = await freePort()
-    const options = `-p ${ssh} -i ${laptop}/login -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=${laptop}/known`
+    const options = `-p ${ssh} -i ${laptop}/login ${patientSsh} -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=${laptop}/known`
     writeFileSync(join(laptop, 'ssh'), `#!/bin/sh\nexec /usr/bin/ssh ${options} "$@"\n`, { mode: 0o755 })
     await lab.start('m1', { hostPorts: { forwarded: ssh, ssh } })
     await reached(lab, 'ready', 480)

@@ -17,6 +17,9 @@ const emulationFactor = { kvm: 1, tcg: 5 } as const
 /** Longest pause between two observations of the machines. */
 const restMsMax = 15_000
 
+/** Options of ssh for an emulated machine, whose sshd can be silent for minutes while the machine is busy. */
+export const patientSsh = '-o ConnectTimeout=300 -o ServerAliveCountMax=40'
+
 /** Runs a test on emulated machines of its own, which are always removed afterwards. */
 export async function withVms(
   options: Omit<VmOptions, 'inject'> & Partial<VmOptions>,
