@@ -26,14 +26,14 @@ const user = 65_534
 const isRoot = process.getuid?.() === 0
 
 /** Writes muster-VERSION.tgz, without the library. */
-export function packTarball(directory: string): void {
+export function packTarball(directory: string, source: string = repository): void {
   // In a copy, since packing replaces dist/, which other tests read.
   const copy = join(directory, 'checkout')
   mkdirSync(copy)
-  const names = readdirSync(repository).filter((name) =>
+  const names = readdirSync(source).filter((name) =>
     /^(src|scripts|simulations|docs|LICENSE)$|\.(json|md)$/.test(name),
   )
-  execFileSync('cp', ['-R', ...names, copy], { cwd: repository })
+  execFileSync('cp', ['-R', ...names, copy], { cwd: source })
   symlinkSync(join(repository, 'node_modules'), join(copy, 'node_modules'))
   execFileSync(process.execPath, ['scripts/build.ts', '--without-library'], { cwd: copy, stdio: 'pipe' })
   execFileSync('npm', ['pack', '--offline', '--ignore-scripts', '--pack-destination', directory], {

@@ -28,15 +28,21 @@ export class Owner {
     return openLab(this.name)
   }
 
-  async install(): Promise<void> {
+  /** @param source a checkout; default: this one */
+  async install(source?: string): Promise<void> {
     this.remove()
     mkdirSync(this.home, { mode: 0o700 })
     writeFileSync(join(this.home, 'id.pub'), sshKey)
-    packTarball(this.home)
+    await this.run('openssl genpkey -algorithm ed25519 -out publisher.key')
+    await this.installTarball(source)
+  }
+
+  async installTarball(source?: string): Promise<void> {
+    await this.run('rm -f muster-*.tgz')
+    packTarball(this.home, source)
     await this.run(
       'npm install --global --prefix "$PWD" --prefer-offline --no-audit --no-fund ./muster-*.tgz',
     )
-    await this.run('openssl genpkey -algorithm ed25519 -out publisher.key')
   }
 
   /** Builds VERSION/muster.base. */
