@@ -26,6 +26,8 @@ it.skipIf(isSkipped)(
       // Image A is made from a base, whose publisher the machine must not trust.
       const keys = await mustExec(lab, 'm1', ['sh', '-c', 'cat /usr/lib/muster/image-keys/*'])
       expect(keys).toBe(signingKey(testImageKey(), false).publicPem)
+      const randomisation = await mustExec(lab, 'm1', ['cat', '/proc/sys/kernel/randomize_va_space'])
+      expect(randomisation).toBe(lab.state.settings.accelerator === 'tcg' ? '0\n' : '2\n')
 
       // Each boot takes minutes, so CI ends here: `npm run test:long` has the rest.
       if (!isExhaustive) return

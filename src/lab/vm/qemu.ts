@@ -117,7 +117,8 @@ export function qemuArguments(
     ...['-nodefaults', '-no-user-config', '-display', 'none'],
     ...boardArguments(settings, special),
     ...(settings.isSecure ? secureArguments(paths) : []),
-    ...(oemString === undefined ? [] : ['-smbios', options({ type: '11', value: oemString })]),
+    ...(settings.accelerator === 'tcg' && !settings.isSecure ? oemArguments(fixedAddresses) : []),
+    ...(oemString === undefined ? [] : oemArguments(oemString)),
     ...['-smp', '1', '-m', String(settings.memoryMiB)],
     ...drive({ if: 'pflash', unit: '0', format: 'raw', readonly: 'on', file: settings.firmware.code }),
     ...drive({ if: 'pflash', unit: '1', format: 'raw', file: paths.variables }),
@@ -187,6 +188,17 @@ function boardArguments(
       ? ['-machine', 'virt,gic-version=max']
       : ['-vga', 'std', '-machine', isSecure ? 'q35,smm=on' : chipset]
   return [...board, ...acceleratorArguments(accelerator, architecture)]
+}
+
+/**
+ * Turns the randomisation of addresses off, through a credential of systemd. QEMU 7 keeps translated x86 code by its
+ * virtual address, so it would translate every program and its libraries again at each start. An image for Secure Boot
+ * accepts no credentials.
+ */
+const fixedAddresses = 'io.systemd.credential:sysctl.extra=kernel.randomize_va_space=0'
+
+function oemArguments(text: string): string[] {
+  return ['-smbios', options({ type: '11', value: text })]
 }
 
 /** Only the firmware may write its variables. The TPM is a process of its own. */
