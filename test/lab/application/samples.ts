@@ -8,8 +8,16 @@ export interface Sample {
   readonly dns: boolean
   /** The volumes on which the order was acknowledged. */
   readonly volumes: readonly string[]
-  /** For each host: whether its agent reports ready, and whether a pod there resolves a name. */
-  readonly hosts: Readonly<Record<string, { readonly ready: boolean; readonly dns: boolean }>>
+  readonly hosts: Readonly<Record<string, HostSample>>
+}
+
+export interface HostSample {
+  /** Whether its agent reports ready. */
+  readonly ready: boolean
+  /** Whether its pod of the DaemonSet `resolver` answers. */
+  readonly pod: boolean
+  /** Whether that pod resolves a name. */
+  readonly dns: boolean
 }
 
 /** Seconds for which each part of the shop was down. */
@@ -33,16 +41,19 @@ function secondsDown(successes: readonly boolean[]): number {
   return gaps.reduce((sum, gap) => sum + (gap > steadySamples ? 1 : gap), 0)
 }
 
-/** The hosts that reported ready for a minute in which their pods resolved no name, with the start of that minute. */
+/** The hosts that reported ready for a minute in which their pods resolved no name, with its start and what failed. */
 export function falselyReady(samples: readonly Sample[]): readonly string[] {
   const starts = new Map<string, number>()
   const found = new Set<string>()
   for (const { at, hosts } of samples) {
-    for (const [host, { ready, dns }] of Object.entries(hosts)) {
+    for (const [host, { ready, pod, dns }] of Object.entries(hosts)) {
       const start = starts.get(host) ?? at
       if (!ready || dns) starts.delete(host)
       else if (at - start < 60_000) starts.set(host, start)
-      else found.add(`${host} from ${new Date(start).toISOString()}`)
+      else
+        found.add(
+          `${host} from ${new Date(start).toISOString()} (${pod ? 'lookups fail' : 'no pod answers'})`,
+        )
     }
   }
   return [...found]
