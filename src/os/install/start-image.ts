@@ -22,11 +22,13 @@ export interface StartInit {
  * Makes a prepared image start at the next boot, on trial. Before the last change, a rename, the machine starts what it did
  * before. Throws ERR_RELEASE_NOT_READY if the image is no longer staged, ERR_SLOT_BUSY if the running one has not
  * passed the health check.
+ * @param before an earlier health baseline, if there is one
  */
 export async function startImage(
   components: InstalledComponents,
   imageId: string,
   init: StartInit,
+  before: HealthBaseline | null,
 ): Promise<void> {
   const { state } = await inspectMachine(components, init.boot)
   if (startsNext(state, imageId)) return
@@ -35,7 +37,7 @@ export async function startImage(
   const choice = chooseSlot(state, imageId)
   if (!choice.ok) throw new MusterError('ERR_SLOT_BUSY', { detail: choice.reason })
   if (!(await isWhole(components, prepared))) throw notReady('the boot entry of the image is corrupt')
-  for (const step of stepsToStart(components, init, null)) await step.run()
+  for (const step of stepsToStart(components, init, before)) await step.run()
 }
 
 /** Steps that activate the prepared image. `before`: an earlier health baseline, if there is one. */

@@ -5,8 +5,8 @@ import { describe, expect, it } from 'vitest'
 import type { Release } from '../../../src/core/model/rollout.ts'
 import type { Installed } from '../../../src/core/ports.ts'
 import { bless, recordBoot, recordFailure } from '../../../src/os/install/boot-records.ts'
-import { inspectMachine } from '../../../src/os/install/inspect.ts'
-import { ImagePart } from '../../../src/os/install/image-part.ts'
+import { inspectMachine, readRecords } from '../../../src/os/install/inspect.ts'
+import { ImagePart, type ImagePartInit } from '../../../src/os/install/image-part.ts'
 import { upgradeImage } from '../../../src/os/install/upgrade-image.ts'
 import type { WriteReleaseInit } from '../../../src/os/install/write-release.ts'
 import { writeRelease } from '../../../src/os/install/write-release.ts'
@@ -45,6 +45,7 @@ function partOf(
   machine: MemoryMachine,
   boot: BootFacts,
   change: Partial<WriteReleaseInit> & { readonly image?: FakeImage } = {},
+  health: Partial<Pick<ImagePartInit, 'look' | 'now'>> = {},
 ): ImagePart {
   const { image = two, ...init } = change
   const running = { boot, disk: '/dev/vda', partition: '' }
@@ -61,7 +62,9 @@ function partOf(
         ...init,
       }),
     look: async () => ({ peers: 2 }),
+    now: () => 0,
     clearOverrides: async () => undefined,
+    ...health,
   })
 }
 
@@ -166,6 +169,34 @@ describe('a power cut between an order and its end', () => {
       '1 refused it never passed the boot health check: k3s was ready before but is not ready yet',
     ])
     expect(cuts).toBeGreaterThan(60)
+  })
+})
+
+describe('the baseline of a node whose k3s stops being ready while the image is written', () => {
+  /** The first attempt to write fails. */
+  const baselineAfter = async (waitedMinutes: number): Promise<unknown> => {
+    const machine = new MemoryMachine(await goodOne())
+    let [now, attempts] = [0, 0]
+    const open = async (): Promise<ReturnType<typeof sourceOf>> => {
+      now += 120 * 60_000
+      if (attempts++ === 0) throw new Error('no node has the chunk')
+      return sourceOf(two)
+    }
+    const look = async (): Promise<{ k3sReady: boolean }> => ({ k3sReady: attempts === 0 })
+    const part = partOf(machine, bootOf(one, 'a'), { chunks: { open } }, { look, now: () => now })
+    await expect(part.prepare(releaseOf(two), work)).rejects.toThrow()
+    await part.prepare(releaseOf(two), work)
+    now += waitedMinutes * 60_000
+    await part.start(releaseOf(two))
+    return (await readRecords(machine.installed)).records.baseline
+  }
+
+  it('still asks for k3s', async () => {
+    expect(await baselineAfter(59)).toEqual({ k3sReady: true })
+  })
+
+  it('does not once the image has waited for an hour', async () => {
+    expect(await baselineAfter(61)).toEqual({ k3sReady: false })
   })
 })
 
