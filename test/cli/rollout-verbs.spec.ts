@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { newNetwork } from '../../src/client/operator.ts'
 import { Session } from '../../src/client/session.ts'
 import { FlagValues } from '../../src/cli/command.ts'
-import { endOf } from '../../src/client/rollout/follow.ts'
+import { endOf, followRollout } from '../../src/client/rollout/follow.ts'
 import { strategyOf, strategyText } from '../../src/cli/rollout/strategy.ts'
 import { rolloutText } from '../../src/cli/rollout/text.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
@@ -241,6 +241,25 @@ esac`
     expect(endOf(hangs, undefined)).toEqual({ outcome: 'failed', afterMs: 1_800_000 })
     expect(endOf(off, { ...off, serial: off.serial + 1 })).toBeUndefined()
   })
+
+  it.each([
+    ['getting', 4, 'done'],
+    ['getting', 8, 'off'],
+    ['ready', 4, 'off'],
+  ] as const)(
+    'sees a node that was %s and is then silent for %i minutes as %s',
+    async (was, minutes, end) => {
+      let now = 0
+      using _clock = vi.spyOn(performance, 'now').mockImplementation(() => now)
+      const call = async (): Promise<object> => {
+        const progress = now === 0 ? was : now < minutes * 60_000 ? 'off' : 'done'
+        return { ...site.rollout, ...(now > 0 && done), items: [machine('h2', { progress })] }
+      }
+      const session = { call, emit: () => undefined, sleep: async () => void (now += 10_000) }
+      const { rollout } = await followRollout(session as unknown as Session, {})
+      expect(rollout.items).toMatchObject([{ progress: end }])
+    },
+  )
 
   it('can leave', async () => {
     const stop = new AbortController()

@@ -17,6 +17,9 @@ const [pollIntervalMs, retryIntervalMs] = [500, 2_000]
 /** An agent that has just started does not see all nodes yet. A node that stays silent for this long is offline. */
 const silentNodeMs = 15_000
 
+/** Writing an image can keep a slow node from answering, so a node that falls silent during its download gets longer. */
+const busyNodeMs = 300_000
+
 /**
  * A node that hangs with an image gets three boots of ten minutes each. After that, it will not recover.
  * That includes the node that the client talks to.
@@ -79,6 +82,7 @@ export async function followRollout(
   let respondedAt = submitted === undefined ? Number.NEGATIVE_INFINITY : startedAt
   let endedAt: number | undefined
   let tookMs = 0
+  const downloading = new Set<string>()
   for (;;) {
     const askedAt = performance.now()
     const rollout = await readRollout(session).catch((error: unknown) => {
@@ -91,7 +95,11 @@ export async function followRollout(
     if (rollout !== undefined) {
       respondedAt = now
       if (submitted !== undefined) refuseReplaced(submitted, rollout)
-      const end = endOf(rollout, submitted)
+      for (const { nodeId, progress } of rollout.items) {
+        if (progress === 'getting') downloading.add(nodeId)
+        else if (progress !== 'off') downloading.delete(nodeId)
+      }
+      const end = endOf(rollout, submitted, downloading)
       endedAt = end === undefined ? undefined : (endedAt ?? now)
       if (end !== undefined && now - (endedAt ?? now) >= end.afterMs) return { outcome: end.outcome, rollout }
       session.emit({ type: 'rollout-progress', rollout })
@@ -110,18 +118,22 @@ export async function followRollout(
   }
 }
 
-/** The outcome if the rollout cannot progress on its own, and how long to wait before that is certain. */
+/**
+ * The outcome if the rollout cannot progress on its own, and how long to wait before that is certain.
+ * @param downloading the nodes that were downloading when they were last online
+ */
 export function endOf(
   { applied, state, reason, items }: RolloutResource,
   submitted: SubmittedRollout | undefined,
+  downloading: ReadonlySet<string> = new Set(),
 ): { readonly outcome: 'done' | 'failed'; readonly afterMs: number } | undefined {
   if (submitted !== undefined && applied < submitted.serial) return undefined
   if (reason === 'NotBack') return { outcome: 'failed', afterMs: hungNodeMs }
   if (state === 'halted' || reason === 'ServerCannot') return { outcome: 'failed', afterMs: 0 }
   if (state !== 'done' && state !== 'none') return undefined
-  const isCertain = !items.some(({ progress }) => progress === 'off')
+  const off = items.filter(({ progress }) => progress === 'off')
   return {
     outcome: state === 'none' || reason === 'Done' ? 'done' : 'failed',
-    afterMs: isCertain ? 0 : silentNodeMs,
+    afterMs: Math.max(0, ...off.map(({ nodeId }) => (downloading.has(nodeId) ? busyNodeMs : silentNodeMs))),
   }
 }
