@@ -108,7 +108,12 @@ export type ClientEvent =
   /** The cluster has the request. `isNew` is false if the same rollout had been requested before. */
   | { readonly type: 'rollout-started'; readonly release: Release; readonly isNew: boolean }
   /** The state of a rollout that has not ended, on every poll. */
-  | { readonly type: 'rollout-progress'; readonly rollout: RolloutResource }
+  | {
+      readonly type: 'rollout-progress'
+      readonly rollout: RolloutResource
+      /** What the client still waits for, if the cluster already regards the rollout as finished. */
+      readonly waiting?: string
+    }
 
 /** Options of a change of an application. */
 export interface AppChangeOptions extends RequestOptions {

@@ -261,6 +261,16 @@ esac`
     },
   )
 
+  it('says that it waits for a silent node, and not yet that the rollout has ended', async () => {
+    const off = { ...site.rollout, ...done, items: [machine('h1'), machine('h2', { progress: 'off' })] }
+    const answers = [off, { ...site.rollout, ...done }]
+    site.agent.answer({ '/v1/rollout': () => answers.shift() })
+    expect(await watch()).toMatchObject({
+      code: 0,
+      stderr: 'Waiting up to 15 seconds for h2 to answer.\nAll machines have image 0.3.0.\n',
+    })
+  })
+
   it('can leave', async () => {
     const stop = new AbortController()
     const ran = muster(['rollout', 'status', '-w'], { MUSTER_SOCKET: site.agent.socket }, '', stop.signal)

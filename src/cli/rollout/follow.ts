@@ -65,7 +65,7 @@ export class RolloutView {
     if (event.type === 'rollout-progress' && this.#noun === 'restart')
       this.#afterInterrupt = continuing('The restart')
     if (event.type === 'unreachable') this.#report('no response: the node may be rebooting')
-    if (event.type === 'rollout-progress') this.#show(event.rollout)
+    if (event.type === 'rollout-progress') this.#show(event.rollout, event.waiting)
   }
 
   /** Waits for the call, and prints the final state. Returns 1 if the rollout needs attention, or after ^C. */
@@ -86,11 +86,11 @@ export class RolloutView {
     }
   }
 
-  #show(rollout: RolloutResource): void {
-    if (this.#screen === undefined) return this.#report(headline(rollout))
+  #show(rollout: RolloutResource, waiting?: string): void {
+    if (this.#screen === undefined) return this.#report(waiting ?? headline(rollout))
     const wide = formatOf(this.#invocation) === 'wide'
     this.#table = rolloutText(rollout, { wide, width: this.#invocation.terminal.stdout.columns })
-    return this.#screen.draw(this.#table)
+    return waiting === undefined ? this.#screen.draw(this.#table) : this.#report(waiting)
   }
 
   #report(line: string): void {

@@ -2,6 +2,7 @@ import type { RolloutResource } from '../../api/resources.ts'
 import type { RolloutSettings } from '../../core/model/rollout.ts'
 import { hasTarget, restartOf } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
+import { listed, spanText } from '../../core/status/phrases.ts'
 import { targetText } from '../../core/status/rollout-machine.ts'
 import { hasCode, MusterError } from '../../errors/index.ts'
 import type { Session } from '../session.ts'
@@ -102,7 +103,8 @@ export async function followRollout(
       const end = endOf(rollout, submitted, downloading)
       endedAt = end === undefined ? undefined : (endedAt ?? now)
       if (end !== undefined && now - (endedAt ?? now) >= end.afterMs) return { outcome: end.outcome, rollout }
-      session.emit({ type: 'rollout-progress', rollout })
+      const waiting = end !== undefined && silenceText(rollout, end.afterMs)
+      session.emit({ type: 'rollout-progress', rollout, ...(waiting && { waiting }) })
     }
     if (now - startedAt >= timeoutMs) {
       const detail = `the rollout continues. ${rollout?.message ?? 'The node is not responding'}`
@@ -116,6 +118,13 @@ export async function followRollout(
     tookMs = rollout === undefined ? 0 : now - askedAt
     await session.sleep(rollout === undefined ? retryIntervalMs : pauseMs)
   }
+}
+
+/** Empty while the rollout's own message says what it waits for. */
+function silenceText({ state, items }: RolloutResource, waitMs: number): string {
+  if (state !== 'done' && state !== 'none') return ''
+  const silent = items.filter(({ progress }) => progress === 'off').map(({ name }) => name)
+  return `Waiting up to ${spanText(waitMs)} for ${listed(silent)} to answer.`
 }
 
 /**
