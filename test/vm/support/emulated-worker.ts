@@ -60,7 +60,7 @@ export async function withWorker(owner: Owner, test: (worker: Worker) => Promise
         (await mustExec(vms, 'm1', ['sh', '-ec', script])).trim()
       const step = async (title: string, version: string, work: () => Promise<unknown>): Promise<void> => {
         const startedAt = performance.now()
-        await whileWriting(owner.lab, work, 5)
+        await whileWriting(owner.lab, () => work().then(() => writesAgain(owner, vms)), 5)
         await checkRows(owner.lab)
         expect(await onWorker('. /etc/os-release; echo $IMAGE_VERSION')).toBe(version)
         expect(await onWorker('systemctl --failed --no-legend')).toBe('')
@@ -79,6 +79,17 @@ export async function withWorker(owner: Owner, test: (worker: Worker) => Promise
       await owner.on('h1', 'kubectl -n ledger annotate pvc rows muster/backup-pause=2m')
       await test({ vms, onWorker, step })
     },
+  )
+}
+
+/** After a reboot, an emulated worker takes much longer to run its pods than a host of the lab. */
+async function writesAgain({ lab }: Owner, vms: VmLab): Promise<void> {
+  const before = committedRows(lab).length
+  await vmUntil(
+    vms,
+    'the application takes a row',
+    240,
+    () => committedRows(lab).length > before || undefined,
   )
 }
 
