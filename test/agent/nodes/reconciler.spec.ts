@@ -1,6 +1,6 @@
 // Proves that the servers keep the Node objects like the plan: those of machines that are gone are deleted, never one of a
 // machine that is or may be in the newest plan; and that a server is drained before it loses its etcd member.
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { faultsOf, isUpToDate, NodeReconciler } from '../../../src/agent/features/nodes/reconciler.ts'
 import { Demotions } from '../../../src/agent/features/nodes/demotion.ts'
 import type { K3sStep } from '../../../src/core/k3s/types.ts'
@@ -241,4 +241,23 @@ it('a node that was declared lost keeps its taint until it runs its role', () =>
   const members = input.view.members.filter(({ record }) => record.nodeId !== nodeId)
   expect(faultsOf(node, { ...input, view: { ...input.view, members } })).toEqual([])
   expect(faultsOf(node, input)).toEqual(['lost'])
+})
+
+it('a node that has rejoined loses that taint within seconds, also after a pass in which the API stalled', async () => {
+  const view = cluster.view(indexOf(assignments('control-plane')[0]!))
+  const { name } = assignments('worker')[0]!
+  kube.set(name, { isLost: true })
+  let now = 0
+  const reconciler = new NodeReconciler({ nodes: kube, view: () => view, logger, now: () => now })
+  vi.spyOn(kube, 'all').mockImplementationOnce(async () => {
+    now += 5_000
+    return undefined
+  })
+  await reconciler.tick()
+  now += 14_000
+  await reconciler.tick()
+  expect(kube.log).toEqual([])
+  now += 1_000
+  await reconciler.tick()
+  expect(kube.log).toEqual([`regain ${name}`])
 })

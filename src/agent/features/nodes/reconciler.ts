@@ -11,9 +11,11 @@ import { isNewestKnown } from '../../../core/planner/newest.ts'
 import type { KubeNode, KubeNodes } from '../../../core/ports.ts'
 import type { Uses } from '../../runtime/feature.ts'
 
-/** Minimum delay between two passes. A pass over a large cluster takes longer, and so does the delay after it. */
-const reconcileIntervalMs = 15_000
-const backoffFactor = 50
+/**
+ * Delay between two passes. It grows with the cluster, and not with the time that a pass took: the API is slowest after
+ * a restore, just when the nodes that rejoin wait for their taints to go.
+ */
+const intervalMs = { min: 15_000, perNode: 50 }
 
 /** What is out of date about a Node object. */
 export type NodeFault =
@@ -104,14 +106,15 @@ export class NodeReconciler {
   /** Does what is due. Call it every few seconds, and not again before it resolves. */
   async tick(): Promise<void> {
     const { now, nodes } = this.#init
-    const startedAt = now()
-    if (startedAt < this.#reconcileAt || this.#input() === undefined) return
+    if (now() < this.#reconcileAt) return
+    const size = this.#input()?.plan.body.assignments.length
+    if (size === undefined) return
     for (const node of (await nodes.all()) ?? []) {
       // Read again for each node, since a newer plan may have arrived.
       const input = this.#input()
       for (const fault of input === undefined ? [] : faultsOf(node, input)) await this.#repair(node, fault)
     }
-    this.#reconcileAt = now() + Math.max(reconcileIntervalMs, backoffFactor * (now() - startedAt))
+    this.#reconcileAt = now() + Math.max(intervalMs.min, size * intervalMs.perNode)
   }
 
   /** Undefined unless this node is a ready server with a current plan. */
