@@ -64,7 +64,9 @@ beforeAll(async () => {
     '--only=debian',
     '--only=executable',
   )
-  if (isExhaustive) build('git', 'clone', '--quiet', '--bare', repository, join(output, 'muster.git'))
+  // A local clone would keep borrowing the objects that this checkout borrows, and the new Debian cannot reach those.
+  if (isExhaustive)
+    build('git', 'clone', '--quiet', '--bare', '--no-local', repository, join(output, 'muster.git'))
   base = await made
 })
 afterAll(() => {
