@@ -26,13 +26,14 @@ export class NodeMonitor {
 
   async look(nodes: readonly KubeObject[]): Promise<void> {
     const leases = await this.#objects.list('leases', 'kube-node-lease')
+    const taken = new Set(nodes.map(({ spec }) => spec?.podCIDR))
     for (const node of nodes) {
       const { name, uid = '' } = node.metadata
       const lease = leases.find(({ metadata }) => metadata.name === name)
       const heartbeat = conditionOf(node, 'Ready')?.lastHeartbeatTime ?? ''
       const isSilent = this.#isSilent(uid, `${lease?.spec?.renewTime ?? ''} ${heartbeat}`)
       const change = (old: KubeObject): KubeObject =>
-        withTaints(this.#withNetwork(isSilent ? silenced(old) : old, nodes))
+        withTaints(this.#withNetwork(isSilent ? silenced(old) : old, taken))
       await this.#objects.update(placeOf('nodes', node), change, node)
     }
   }
@@ -49,13 +50,13 @@ export class NodeMonitor {
     return false
   }
 
-  /** Gives a node its part of the network of the pods: a /24 of the first IPv4 network. */
-  #withNetwork(node: KubeObject, nodes: readonly KubeObject[]): KubeObject {
+  /** Gives a node its part of the network of the pods: a /24 of the first IPv4 network, which it adds to `taken`. */
+  #withNetwork(node: KubeObject, taken: Set<string | undefined>): KubeObject {
     const [, prefix] = /^(\d+\.\d+)\./.exec(this.#clusterCidr) ?? []
     if (node.spec?.podCIDR !== undefined || prefix === undefined) return node
-    const taken = new Set(nodes.map(({ spec }) => spec?.podCIDR))
     const free = Array.from({ length: 256 }, (_, index) => `${prefix}.${index}.0/24`)
     const podCIDR = free.find((network) => !taken.has(network))
+    taken.add(podCIDR)
     return podCIDR === undefined ? node : { ...node, spec: { ...node.spec, podCIDR, podCIDRs: [podCIDR] } }
   }
 }
