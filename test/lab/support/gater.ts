@@ -85,8 +85,8 @@ export async function tiesOf(lab: Lab, said: Said, out: readonly string[]): Prom
   const { members: etcd = ['nobody answers'] } = (await readEtcd(lab, server)) ?? {}
   for (const host of out) {
     const own = said.get(host)!.assignment!.address4
-    if (etcd.some((member) => member.includes(` ${own}`) || member === 'nobody answers'))
-      ties.push(`${host} is in etcd: ${etcd.join()}`)
+    if (etcd.some((member) => member.split(/[ ,]/).includes(own) || member === 'nobody answers'))
+      ties.push(`${host} (${own}) is in etcd: ${etcd.join()}`)
     const ping = ['ping', '-c', '1', '-W', '1', address4]
     if ((await lab.exec(host, ping)).code === 0) ties.push(`${host} reaches ${server} over the overlay`)
     for (const address of [address4, address6, address4Of(index), address6Of(index)])
