@@ -21,6 +21,8 @@ const exitCodes = { incomplete: 3, changed: 75, killed: 137 }
 
 /** The script keeps the limit of a pause. Its unit's limit must not come first, even after a slow start. */
 const startSeconds = 5
+/** While pods are frozen. It is the agent's weight: more would starve the agent and k3s on a single core. */
+const urgent = 'CPUWeight=200'
 /** While no pod is frozen, etcd and the pods come first. Only BFQ and io.cost heed the weight, and mq-deadline only the class. */
 const background = ['CPUWeight=20', 'IOWeight=20', 'MemoryHigh=50%']
 
@@ -199,7 +201,7 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     return await this.#runApart(
       command,
       signal,
-      pause ? ['CPUWeight=1000', ...limits] : jobs.some(({ mustRest }) => mustRest) ? background : idle,
+      pause ? [urgent, ...limits] : jobs.some(({ mustRest }) => mustRest) ? background : idle,
     )
   }
 

@@ -58,6 +58,13 @@ describe('the unit', () => {
     }
   })
 
+  it('gets at least half as much processor time as an agent that receives an image', () => {
+    const weight = (text: string): number => Number(/^CPUWeight=(\d+)$/m.exec(text)?.[1] ?? 100)
+    const agent = weight(readFileSync('src/os/rootfs/usr/lib/systemd/system/muster.service', 'utf8'))
+    const k3s = weight(unitText(unit, environmentPath))
+    expect(k3s).toBeGreaterThanOrEqual(agent / 2)
+  })
+
   it('is up at once if the program does not say when it is ready', () => {
     expect(unitText({ ...unit, isPlain: true }, environmentPath)).toContain('\nType=exec\n')
   })
