@@ -32,6 +32,16 @@ async function letReboot(owner: Owner): Promise<void> {
   })
 }
 
+/** The last node runs the new image some seconds before the rollout ends, and until then a restart is refused. */
+function untilRolledOut(owner: Owner): Promise<void> {
+  return owner.until(async () => {
+    for (const node of owner.nodes) {
+      const { state, message } = await node.get('GET /v1/rollout')
+      demand(state !== 'going', 'finishes', message)
+    }
+  })
+}
+
 function rebootsOf({ nodes }: Owner): readonly number[] {
   return nodes.map(({ rolloutRebootCount }) => rolloutRebootCount)
 }
@@ -40,6 +50,7 @@ export const fromKubernetes = {
   /** One node is held, so a repeated command finds its restart unfinished. */
   async 'rollout restart'(owner: Owner) {
     await letReboot(owner)
+    await untilRolledOut(owner)
     const { site } = owner
     const api = site.rolloutApi
     const held = owner.pick(owner.nodes)
