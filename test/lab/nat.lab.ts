@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import type { PlaceLayout } from '../../src/lab/places.ts'
 import { rolesOf, until, withLab } from '../support/site.ts'
-import { hostsOf, isReady } from './support/kubernetes.ts'
+import { eventually, hostsOf, isReady } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { converse, everyPairPings, inOverlay, netcheck, pathBecomes, pathOf } from './support/paths.ts'
 import { releasedProgram } from './support/release.ts'
@@ -63,10 +63,16 @@ describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
     await withLab({ name: 'nat-relays', places, k3s: '' }, async (lab) => {
       const said = await inOverlay(lab)
       const conversation = await converse(lab, said, 'h4', 'h5')
-      const relay = async (): Promise<string> => /by (h\d)/.exec(await pathOf(lab, 'h4', 'h5'))?.[1] ?? ''
+      // A path that is being chosen again names no relay for a moment.
+      const relay = (): Promise<string> =>
+        eventually(
+          lab,
+          () => 'the path from h4 to h5 names no relay',
+          200,
+          async () => /by (h\d)/.exec(await pathOf(lab, 'h4', 'h5'))?.[1],
+        )
       await lab.restart(await relay(), 'SIGKILL')
       await conversation.goesOn()
-      await pathBecomes(lab, said, 'h4', 'h5', /^relayed/)
       await lab.cutPower(await relay())
       await conversation.goesOn()
     })

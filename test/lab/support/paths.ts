@@ -37,7 +37,11 @@ done; done`
     const others = [...said.keys()].filter((other) => other !== host).map((other) => addressOf(said, other))
     return lab.exec(host, ['sh', '-c', script, 'sh', ...others], '', { timeoutMs: 400_000 * timeFactor })
   })
-  expect((await Promise.all(results)).map(({ stdout, stderr }) => stdout + stderr).join('')).toBe('')
+  const lost = (await Promise.all(results)).map(({ stdout, stderr }) => stdout + stderr).join('')
+  const legend = [...said].map(
+    ([host, { assignment }]) => `${host} (${assignment?.role}) is ${assignment?.address4}`,
+  )
+  expect(lost, legend.join(', ')).toBe('')
 }
 
 /** For example `relayed by h1 (tcp)`. */
