@@ -149,7 +149,10 @@ export class LocalPlane implements DataPlane {
   }
 
   async update({ intent, mtu, networks, relays, mapped }: Routing): Promise<void> {
-    this.#mtu = mtu ?? this.#mtu
+    if (mtu !== undefined && mtu !== this.#mtu) {
+      this.#mtu = mtu
+      this.#forwarder?.announceMtu()
+    }
     if (networks !== undefined) this.#forwarder?.setNetworks(networks)
     if (intent !== undefined) this.#forwarder?.apply(intent)
     if (relays !== undefined) this.#paths?.setRelays(relays)

@@ -134,8 +134,6 @@ export class Forwarder {
   #peers = new Map<NodeId, Peer>()
   #nodes: readonly RouteEntry[] = []
   #networks: readonly NetworkBehind[] = []
-  /** The MTU that was last announced to peers. */
-  #announcedMtu = 0
   #refreshedNetworksAt: Instant = Number.NEGATIVE_INFINITY
   #cutter = new PacketCutter(nothing.bytes)
 
@@ -223,12 +221,15 @@ export class Forwarder {
     return Object.fromEntries(Object.entries(unattributed).filter(([, count]) => count > 0))
   }
 
-  /** Call this every two seconds: tells peers of a new MTU, and checks that paths carry large packets. */
+  /** Call this at once when the MTU changes: 0.2.0 takes a path for narrow if it has probed it with an outdated size. */
+  announceMtu(): void {
+    for (const peer of this.#peers.values()) if (peer.way.path.heardAt !== undefined) this.#greet(peer, 0)
+    this.#flush()
+  }
+
+  /** Call this every two seconds: checks that paths carry large packets. */
   checkWidths(): void {
     const now = this.#clock.now()
-    const mtu = this.#components.mtu()
-    const hasMtuChanged = mtu !== this.#announcedMtu
-    this.#announcedMtu = mtu
     for (const peer of this.#peers.values()) {
       if (peer.greeting === undefined) continue
       const { proof } = peer.way.path
@@ -237,7 +238,7 @@ export class Forwarder {
         peer.widthOf = proof
       }
       const probes = peer.width.probes(this.#probeBytes(peer), now)
-      if (hasMtuChanged || probes.length > 0) this.#greet(peer, 0)
+      if (probes.length > 0) this.#greet(peer, 0)
       for (const size of probes) this.#greet(peer, 0, size)
     }
     this.#flush()

@@ -58,3 +58,18 @@ it.each([1_400, 1_272, 548])(
     }
   },
 )
+
+// Until then, 0.2.0 probes with 1280 bytes, and counts the answers as lost probes.
+it('a peer learns the MTU as soon as the device has one', async () => {
+  const [a, b] = await pair()
+  const { configure } = b
+  const made = Promise.withResolvers()
+  b.configure = (intent) => made.promise.then(() => configure(intent))
+  const applied = Promise.all([a.apply([b]), b.apply([a])])
+  await a.reaches(b, 300)
+  expect(a.overlay.state().peers[0]!.mtu).toBe(0)
+  made.resolve(undefined)
+  await applied
+  await vi.advanceTimersByTimeAsync(5)
+  expect(a.overlay.state().peers[0]!.mtu).toBe(1_420)
+})
