@@ -5,7 +5,12 @@ import { join } from 'node:path'
 import { gunzipSync, gzipSync, zstdCompressSync } from 'node:zlib'
 import { afterAll, describe, expect, it } from 'vitest'
 import { planUsers } from '../../../src/os/boot/plan-users.ts'
-import { busyboxOf, toolSource } from '../../../src/os/image/distributions/debian-tools.ts'
+import {
+  addTools,
+  busyboxOf,
+  missingTools,
+  toolSource,
+} from '../../../src/os/image/distributions/debian-tools.ts'
 import { dockerfileOf } from '../../../src/os/image/distributions/dockerfile.ts'
 import { type ExtensionName, extensionNames } from '../../../src/os/image/distributions/extensions.ts'
 import { families } from '../../../src/os/image/distributions/families.ts'
@@ -273,6 +278,14 @@ describe('muster brings', () => {
       'no restic, not in the stage',
     )
     await expect(provided(altered(/restic/))).rejects.toMatchObject({ code: 'ERR_IMAGE_DEBIAN_TOOLS' })
+  })
+
+  it('no empty file in place of a program that Debian lacks too', () => {
+    const root = rootOf(altered(/restic/))
+    expect(() => addTools(root, root, missingTools(root, 'x86_64'), 'x86_64')).toThrow(
+      /lacks restic.* its root has no package restic/,
+    )
+    expect(root.find('usr/bin/restic')).toBeUndefined()
   })
 
   it("no busybox to openSUSE's static one, but to one without all applets", () => {

@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { MusterError } from '../../../errors/index.ts'
 import type { Architecture } from '../../../system/architectures.ts'
 import { findLibrary, librariesOf, linkageOf } from '../elf.ts'
 import { textFile } from '../new-files.ts'
@@ -133,13 +134,21 @@ export function unavailable(
   )
 }
 
-/** Copies programs from a Debian root. Returns the paths that they have there, with those of their libraries. */
+/**
+ * Copies programs from a Debian root. Returns the paths that they have there, with those of their libraries. Throws
+ * ERR_IMAGE_DEBIAN_TOOLS.
+ */
 export function addTools(
   root: Root,
   source: Root,
   wanted: readonly Tool[],
   architecture: Architecture,
 ): readonly string[] {
+  const absent = unavailable(source, wanted, architecture)
+  if (absent.length > 0) {
+    const detail = `its root has no package ${absent.map((tool) => tool.package).join(', ')}`
+    throw new MusterError('ERR_IMAGE_DEBIAN_TOOLS', { names: namesOf(absent), detail })
+  }
   const taken = new Set<string>()
   const copy = (from: string, to: string): void => {
     taken.add(from)
