@@ -16,15 +16,16 @@ export type Excused = { readonly kind: 'excused'; readonly why: string }
 /** The healed machines, which must form a cluster or keep it, or why they need not. */
 export type HealedCore = { readonly kind: 'core'; readonly machines: readonly number[] } | Excused
 
-/**
- * Whether nothing is expected of the cluster for this machine any more: it leaves, the operator has banned it, or it is a
- * live system, which has no place, and the door is closed.
- */
+/** Whether nothing is expected of the cluster for this machine any more: it leaves, is banned, or is not admitted. */
 export function isOut(world: World, index: number): boolean {
-  const { operator, accessOperator, machines, plan } = world
+  const { operator, accessOperator, machines } = world
   const id = machines[index]?.disk.document?.identity.id ?? ''
-  if (operator.leaving.has(index) || accessOperator.banned.has(id)) return true
-  return isLive(plan, index) && (newestPlan(world)?.plan.body.access?.admission ?? 'open') !== 'open'
+  return operator.leaving.has(index) || accessOperator.banned.has(id) || isNeverAdmitted(world, index)
+}
+
+/** Nobody admits a live system, so it stays a pending node once admission has closed. */
+export function isNeverAdmitted(world: World, index: number): boolean {
+  return isLive(world.plan, index) && (newestPlan(world)?.plan.body.access?.admission ?? 'open') !== 'open'
 }
 
 /**

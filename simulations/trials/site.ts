@@ -1,8 +1,8 @@
-import { accessOf } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
 import { changeOf } from '../../src/core/model/plan.ts'
 import type { SettingsRequest } from '../../src/core/model/settings.ts'
+import { isNeverAdmitted } from '../checkers/liveness.ts'
 import type { Etcd } from '../world/k3s-parts.ts'
 import type { Machine } from '../world/machine.ts'
 import { naturalPath } from '../world/routes.ts'
@@ -20,9 +20,13 @@ export class TrialSite {
     this.machines = core.flatMap((index) => world.machines[index] ?? [])
   }
 
-  /** Those of them that run and are not banned. */
+  /** Those of them that run, can be admitted and are not banned. */
   get members(): readonly Machine[] {
-    return this.machines.filter(({ id }) => id !== undefined && !this.world.accessOperator.banned.has(id))
+    const { world } = this
+    return this.machines.filter(
+      ({ id, index }) =>
+        id !== undefined && !world.accessOperator.banned.has(id) && !isNeverAdmitted(world, index),
+    )
   }
 
   /** The newest certified plan that any of them holds. */
@@ -157,9 +161,7 @@ export class TrialSite {
     const machine = this.machines.find(
       ({ index, identity }) => identity?.id === id && !this.world.damaged.has(index),
     )
-    // Nobody admits a live system, so it is a pending node once admission has closed.
-    const isClosed = this.plan !== undefined && accessOf(this.plan.body).admission !== 'open'
-    return machine !== undefined && !(isClosed && isLive(this.world.plan, machine.index))
+    return machine !== undefined && !isNeverAdmitted(this.world, machine.index)
   }
 
   /** Whether a change of the control plane is open. */

@@ -84,6 +84,14 @@ describe('a calm cluster', () => {
     expect(simulate(calm(6, 'quiet', { bootstrap, unlike })).result.violations).toEqual([])
   })
 
+  it('owes no plan to a live system that it does not admit', () => {
+    const bootstrap = { mode: 'expect', expect: 4 } as const
+    const site = { bootstrap, unlike: [{ node: 4, live: true }], admission: 'approve' } as const
+    const { violations, coverage } = simulate(calm(5, 'leader-dies', site)).result
+    expect(violations).toEqual([])
+    expect(coverage['leader died and another took over']).toBe(1)
+  })
+
   it('of two full machines and a witness bears the loss of each', () => {
     const unlike = [{ node: 2, witness: true }]
     const { violations, coverage } = simulate(calm(3, 'each-server-dies', { unlike })).result
