@@ -86,7 +86,7 @@ describe('a calm cluster', () => {
 
   it('owes no plan to a live system that it does not admit', () => {
     const bootstrap = { mode: 'expect', expect: 4 } as const
-    const site = { bootstrap, unlike: [{ node: 4, live: true }], admission: 'approve' } as const
+    const site: Partial<Plan> = { bootstrap, unlike: [{ node: 4, live: true }], admission: 'approve' }
     const { violations, coverage } = simulate(calm(5, 'leader-dies', site)).result
     expect(violations).toEqual([])
     expect(coverage['leader died and another took over']).toBe(1)
