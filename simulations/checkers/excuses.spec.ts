@@ -58,6 +58,6 @@ it.each([
   const checker = outsiderChecker(() => world as unknown as World, violations)
   checker.delivered?.(1, machine('sender'), machine('receiver'), ban)
   checker.settled?.(machine('receiver', 1))
-  checker.sent?.(2, machine('receiver', 1), machine('thief'), { kind: 'ping', nonce: 1, claims: [] })
+  checker.sent?.(2, machine('receiver', 1), machine('thief'), { kind: 'ping', nonce: 1, claims: [] }, 'thief')
   expect(violations.all.map(({ invariant }) => invariant)).toEqual(broken)
 })

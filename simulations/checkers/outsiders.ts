@@ -31,6 +31,7 @@ interface Heard {
   readonly subjects: readonly NodeId[]
   readonly clusterId: string
   readonly signer: string
+  readonly sender: NodeId | undefined
   readonly turn: number
 }
 
@@ -56,8 +57,8 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
     (disk.document?.values.plan as CertifiedPlan | undefined)?.plan
 
   /** A node without a place in the plan is a member too, once the receiver has accepted its join ticket. */
-  const isPendingAt = (receiver: Machine, { identity }: Machine): boolean => {
-    const isSender = ({ nodeId }: { readonly nodeId: NodeId }): boolean => nodeId === identity?.id
+  const isPendingAt = (receiver: Machine, sender: NodeId | undefined): boolean => {
+    const isSender = ({ nodeId }: { readonly nodeId: NodeId }): boolean => nodeId === sender
     const { access, assignments = [] } = planOf(receiver)?.body ?? {}
     if ((access?.admission ?? 'open') === 'open' || assignments.some(isSender)) return false
     const { membership, door } = receiver.core?.view() ?? {}
@@ -85,7 +86,9 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       (one) =>
         !rest.includes(one) &&
         one.clusterId === plan.header.clusterId &&
-        operatorsOf(plan).includes(one.signer),
+        operatorsOf(plan).includes(one.signer) &&
+        // A plan that was read first may have ended its membership.
+        !isPendingAt(machine, one.sender),
     )
     const all = known.get(diskOf(machine)) ?? new Map<NodeId, readonly string[]>()
     known.set(diskOf(machine), all)
@@ -150,13 +153,14 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       // A node without a plan cannot verify it, even if the plan is the next message.
       if ((to.core?.generation ?? -1) < 0) return
       // A pending node changes nothing (S19), not even by forwarding a ban.
-      if (isPendingAt(to, from)) return
+      const sender = from.identity?.id
+      if (isPendingAt(to, sender)) return
       const all = heard.get(to.index) ?? []
-      heard.set(to.index, [...all, { subjects, clusterId, signer, turn: to.turns }])
+      heard.set(to.index, [...all, { subjects, clusterId, signer, sender, turn: to.turns }])
     },
-    sent: (serial, from, to, message) => {
+    sent: (serial, from, to, message, addressee) => {
       if (serial === world().network.lastEcho) return
-      if (isBanned(from, to.identity?.id))
+      if (isBanned(from, addressee))
         broken('S20', from, `sends ${message.kind} to a node that it knows to be banned`)
       if (!isStranger(to) || forGuests.has(message.kind) || world().liars.includes(from.index)) return
       broken('S19', from, `sends ${message.kind} to a machine that nobody let in`)

@@ -25,7 +25,7 @@ export function addressOf(index: number): string {
 
 /** What the network reports to the world, and asks of it. */
 export interface NetworkTold {
-  sent(serial: number, from: number, to: number, message: Message): void
+  sent(serial: number, from: number, to: number, message: Message, addressee: NodeId): void
   delivered(serial: number, from: number, to: number, message: Message): void
   dropped(serial: number, from: number, to: number, why: string): void
   refused(index: number, peer: NodeId, code: RefusalCode): void

@@ -313,7 +313,7 @@ export class SimulatedNetwork {
       if (known !== undefined && known !== from) this.#dial(from, known, this.#discovery.between(50, 500))
       return
     }
-    this.#told.sent(serial, from, to, message)
+    this.#told.sent(serial, from, to, message, id)
     this.#usedAt?.set(pairKey(from, to), this.#timeline.now)
     const healed = this.#isHealed(from, to)
     const random = this.#random
@@ -328,10 +328,10 @@ export class SimulatedNetwork {
     if (!healed && twice < this.#plan.network.duplicate) {
       this.#deliverAfter(delay + this.#delay(from, to, healed), serial, from, to, message, raw)
     }
-    if (this.#echoes.length > 0 && !healed) this.#echoAfter(delay, from, to, message)
+    if (this.#echoes.length > 0 && !healed) this.#echoAfter(delay, from, to, message, id)
   }
 
-  #echoAfter(delay: number, from: number, to: number, message: Message): void {
+  #echoAfter(delay: number, from: number, to: number, message: Message, addressee: NodeId): void {
     const { now } = this.#timeline
     const echo = this.#echoes.find((one) => one.until > now && one.blocks(from, to))
     const id = this.#endpoints[from]?.id
@@ -339,7 +339,7 @@ export class SimulatedNetwork {
     this.#timeline.after(delay + echo.afterMs, () => {
       if (this.#endpoints[from]?.id !== id || this.#isHealed(from, to)) return
       const serial = (this.lastEcho = ++this.#serial)
-      this.#told.sent(serial, from, to, message)
+      this.#told.sent(serial, from, to, message, addressee)
       this.#deliverAfter(0, serial, from, to, message, false)
     })
   }

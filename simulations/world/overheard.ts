@@ -12,9 +12,10 @@ export function overheard(
   watch: Required<Watcher>,
 ): Omit<NetworkTold, 'hasChoice'> {
   return {
-    sent: (serial, from, to, message) => {
+    sent: (serial, from, to, message, addressee) => {
       const [sender, receiver] = [machines[from], machines[to] ?? strangers.at(to)]
-      if (sender !== undefined && receiver !== undefined) watch.sent(serial, sender, receiver, message)
+      if (sender !== undefined && receiver !== undefined)
+        watch.sent(serial, sender, receiver, message, addressee)
     },
     delivered: (serial, from, to, message) => {
       liars.hear(to, message)

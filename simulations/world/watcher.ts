@@ -22,7 +22,8 @@ export interface Watcher {
   diskFull?(machine: Machine): void
   persisted?(machine: Machine, writes: readonly Write[]): void
   effect?(machine: Machine, effect: Effect): void
-  sent?(serial: number, from: Machine, to: Machine, message: Message): void
+  /** @param addressee the node that it is meant for. After a reset, a dead link leads to a machine that is another node. */
+  sent?(serial: number, from: Machine, to: Machine, message: Message, addressee: NodeId): void
   delivered?(serial: number, from: Machine, to: Machine, message: Message): void
   dropped?(serial: number, from: number, to: number, why: string): void
   /** A machine refuses a peer: because of its version, or for an invalid frame. */
@@ -96,8 +97,8 @@ export function together(watchers: readonly Watcher[]): Required<Watcher> {
     effect: (machine, what) => {
       for (const tell of effect) tell(machine, what)
     },
-    sent: (serial, from, to, message) => {
-      for (const tell of sent) tell(serial, from, to, message)
+    sent: (serial, from, to, message, addressee) => {
+      for (const tell of sent) tell(serial, from, to, message, addressee)
     },
     delivered: (serial, from, to, message) => {
       for (const tell of delivered) tell(serial, from, to, message)
