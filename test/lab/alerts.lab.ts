@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
+import type { AlertList } from '../../src/api/alert-resources.ts'
 import { gateway } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { scratchDirectory } from '../../src/system/disposable.ts'
@@ -65,9 +66,9 @@ it.skipIf(isSkipped).each(['ntfy', 'alertmanager'] as const)(
       await hears('resolved', 'RolloutHalted')
 
       const [first, second] = ['h1', 'h2']
-      await lab.cutPower(first)
+      await cutAfterSending(lab, first)
       await hears('firing', `NodeUnreachable ${first}`)
-      await lab.cutPower(second)
+      await cutAfterSending(lab, second)
       const before = await beats()
       await hears('firing', `NodeUnreachable ${second}`, 'QuorumLost')
       expect(await beats()).toBeGreaterThan(before)
@@ -130,6 +131,16 @@ it.skipIf(isSkipped)(
   },
   600_000 * timeFactor,
 )
+
+/** An alert is sent again if its sender dies before another node knows of the delivery. So this waits until h3 knows. */
+async function cutAfterSending(lab: Lab, host: string): Promise<void> {
+  const undelivered = async () => {
+    const { stdout } = await lab.exec('h3', ['sh', '-c', 'muster alerts list -o json'])
+    return (JSON.parse(stdout) as AlertList).items.filter(({ delivered }) => !delivered)
+  }
+  await expect.poll(undelivered, patience).toEqual([])
+  await lab.cutPower(host)
+}
 
 /** On the first host that is up. */
 async function muster(lab: Lab, words: string): Promise<string> {
