@@ -79,6 +79,8 @@ export class FakeSite {
   /** What the machine that is asked says of its configuration and of the cluster's settings. */
   siteConfig: Pick<SiteConfigResource, 'text'> = { text: '' }
   spec: Pick<SpecResource, 'networkId' | 'spec'> = { networkId: '', spec: defaultSpec }
+  /** The answer to an order, if the node does not accept it. */
+  refusal: { readonly status: number; readonly body: object } | undefined
   /** What becomes of an order. */
   onOrder: (order: RolloutStatement) => Partial<RolloutResource> = (order) => ({
     applied: order.serial,
@@ -116,7 +118,7 @@ export class FakeSite {
         const { image, config, pace, isPaused, without, channel, serial } = order
         this.change({ image, config, pace, isPaused, without, channel, serial })
         this.change(this.onOrder(order))
-        return { accepted: true, reason: '', message: '' }
+        return this.refusal ?? { accepted: true, reason: '', message: '' }
       },
     })
   }

@@ -11,7 +11,7 @@ import { rolloutText } from '../../src/cli/rollout/text.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
 import { levelOfStatement } from '../../src/core/model/statement.ts'
 import { statusFixture } from '../support/status-fixture.ts'
-import { muster } from './fake-agent.ts'
+import { errorBody, muster } from './fake-agent.ts'
 import { FakeSite, machine, release } from './fake-site.ts'
 
 const image3 = { version: '0.3.0', imageId: release.id.slice(0, 16), configId: '', roomBytes: 2 ** 31 }
@@ -164,6 +164,18 @@ describe('an order', () => {
     expect(await site.sign('rollout', 'pause')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('A newer rollout replaced this one: the target is now image 0.4.0.'),
+    })
+  })
+
+  it.each([
+    ['another image', { ...release, id: 'c1'.repeat(32), version: '0.4.0' }, 'ERR_ROLLOUT_REPLACED'],
+    ['the same image', release, 'ERR_ORDER_REFUSED'],
+  ])('that the node refuses for a rival with %s fails before any plan', async (_, image, code) => {
+    site.onOrder = ({ serial }) => ({ image, serial, applied: serial - 1 })
+    site.refusal = { status: 409, body: errorBody('ERR_ORDER_REFUSED', 'The request was refused.', 1) }
+    expect(await site.sign('rollout', 'pause')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(code),
     })
   })
 })

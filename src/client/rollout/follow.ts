@@ -52,11 +52,18 @@ export function awaitApplied(session: Session, submitted: SubmittedRollout): Pro
   return session.poll(read, ({ applied }) => applied >= submitted.serial, appliedWithinMs)
 }
 
-/** Throws ERR_ROLLOUT_REPLACED if a concurrent or later request has a different target. */
-export function refuseReplaced(submitted: SubmittedRollout, rollout: RolloutResource): void {
+/**
+ * Throws ERR_ROLLOUT_REPLACED if a concurrent or later request has a different target.
+ * @param isRefused whether the node has refused the request, so that no voter will see it
+ */
+export function refuseReplaced(
+  submitted: SubmittedRollout,
+  rollout: RolloutResource,
+  isRefused = false,
+): void {
   const { serial, applied } = rollout
-  // Of two requests with one serial, the voters choose one.
-  const isDecided = serial > submitted.serial || applied >= submitted.serial
+  // Of two accepted requests with one serial, the voters choose one.
+  const isDecided = serial > submitted.serial || (isRefused ? serial : applied) >= submitted.serial
   if (!isDecided || sameData(targetOf(submitted), targetOf(rollout))) return
   // An abort of a restart keeps the image that all nodes run.
   const isAborted = sameData(targetOf({ ...submitted, restart: undefined }), targetOf(rollout))

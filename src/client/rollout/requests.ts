@@ -184,7 +184,7 @@ export async function submitRollout(
     // Without the signal: an abort comes before or after the request, so the caller knows whether it was sent.
     await callRoute(session.socket, 'POST /v1/order', body)
   } catch (error) {
-    if (hasCode(error, 'ERR_ORDER_REFUSED')) refuseReplaced(submitted, await readRollout(session))
+    if (hasCode(error, 'ERR_ORDER_REFUSED')) refuseReplaced(submitted, await readRollout(session), true)
     throw error
   }
   return submitted

@@ -48,6 +48,15 @@ export const staleRequest: LocalAnswer = {
   message: "the cluster's settings changed after this request was signed: another change was applied first",
 }
 
+/** Refuses a request because the node holds a newer one. Only two kinds take their serial from the signer's clock. */
+export function outdatedRequest({ kind }: Statement): LocalAnswer {
+  const message =
+    kind === 'without' || kind === 'admit'
+      ? "a newer request of this kind already exists: check this machine's clock"
+      : 'it conflicts with a concurrent change; retry the command'
+  return { accepted: false, reason: 'OrderOutdated', message }
+}
+
 /** Why a request cannot be applied under this plan; undefined if it can. */
 export function refuseRequest(
   statement: Statement,

@@ -19,7 +19,14 @@ import { Selector } from '../model/selector.ts'
 import type { History } from './history.ts'
 import { MovedKeys } from './moved-keys.ts'
 import { Returned } from './returned.ts'
-import { keepRequests, keptRequests, operatorOnly, refuseRequest, staleRequest } from './signed-requests.ts'
+import {
+  keepRequests,
+  keptRequests,
+  operatorOnly,
+  outdatedRequest,
+  refuseRequest,
+  staleRequest,
+} from './signed-requests.ts'
 import type { NodeContext } from './outbox.ts'
 import type { StatementScope } from './statement-book.ts'
 import {
@@ -235,10 +242,7 @@ export class Statements {
         reason: 'AlreadyOrdered',
         message: 'this was already requested and is still pending',
       }
-    if (!isHeld) {
-      const message = "a newer request of this kind already exists: check this machine's clock"
-      return { accepted: false, reason: 'OrderOutdated', message }
-    }
+    if (!isHeld) return outdatedRequest(signed.statement)
     this.#context.outbox.persist(keepRequests(this.#book.all()))
     const audience = plan?.header.voters ?? view.members.map((member) => member.record.nodeId)
     for (const peer of audience)

@@ -213,6 +213,18 @@ describe('a cluster that everybody with the token may join', () => {
     expect(cluster.run(60_000, () => members(cluster).includes(late))).toBe(true)
   })
 
+  it('tells the loser of two requests with one serial of the other one, and blames no clock', () => {
+    const cluster = open()
+    const { operators, secret } = accessOf(planOf(cluster)!.body)
+    const answers = (['voucher', 'approve'] as const).map((admission) =>
+      order(cluster, 0, { kind: 'access', serial: 1, admission, operators, secret }),
+    )
+    expect(answers).toMatchObject([
+      { accepted: true },
+      { reason: 'OrderOutdated', message: 'it conflicts with a concurrent change; retry the command' },
+    ])
+  })
+
   it.each(['worker', 'control-plane'])('bans a living %s at once and for good', (role) => {
     const cluster = open()
     const leader = cluster.view(0).chain.newest!.certificate.ballot.proposer

@@ -151,7 +151,9 @@ describe('other wishes for the founding', () => {
     const signature = virtualCrypto(operatorKey).sign('muster/order/1', behind)
     ask({ statement: behind, signer: operatorKey, signature })
     expect(cluster.run(120_000, () => cluster.isActive())).toBe(true)
-    expect(answers).toMatchObject([{ accepted: false, reason: 'OrderOutdated' }])
+    expect(answers).toMatchObject([
+      { accepted: false, reason: 'OrderOutdated', message: expect.stringContaining('clock') },
+    ])
     const { certificate } = cluster.hosts[0]!.chain[0] as CertifiedHeader
     expect(certificate.terms?.without).toEqual([silent])
     cluster.start(4)
