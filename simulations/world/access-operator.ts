@@ -389,7 +389,10 @@ export class AccessOperator {
     const hasNoPlan = planOf(machine) === undefined
     const lacksSecret = (hasOlderDisk || hasNoPlan) && !machine.secrets.includes(this.token.secret)
     const lacksKey = hasNoPlan && machine.token.operatorKey !== this.token.operatorKey
-    const isIn = isAssigned && !lacksSecret && !lacksKey
+    // A new machine follows only members that were admitted with its key. After a hasty change of the key, that
+    // admission may be missing or lost in a crash, and the machine lists the members as pending.
+    const awaitsMembers = hasNoPlan && this.#wasHasty
+    const isIn = isAssigned && !lacksSecret && !lacksKey && !awaitsMembers
     const isExpected = !isIn && !this.banned.has(id) && !isLeaving(machine)
     if (!isExpected) return void this.#outside.delete(id)
     const { now } = timeline
@@ -412,7 +415,7 @@ export class AccessOperator {
     }
     const isClosed = newest === undefined || accessOf(newest.body).admission !== 'open'
     // A live system needs no more than a token that counts.
-    if (isLive(plan, machine.index) || isAssigned) return
+    if (isLive(plan, machine.index) || (isAssigned && !awaitsMembers)) return
     // `operator remove` admits the members again with the key that is left. A hasty operator has not waited for that.
     if (isClosed && this.#wasHasty && target !== undefined && newest !== undefined)
       for (const { nodeId } of newest.body.assignments) this.#letIn(nodeId, target)
