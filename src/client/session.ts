@@ -3,6 +3,7 @@ import { type AgentSocket, callRoute } from '../api/call.ts'
 import type { SignedRequestBody, SignedRequestResource } from '../api/resources.ts'
 import type { CallRoute, RequestOf, ResponseOf } from '../api/routes.ts'
 import type { Condition } from '../core/model/condition.ts'
+import { conflictMessage } from '../core/model/statement.ts'
 import { MusterError } from '../errors/index.ts'
 import type { KeyFile } from './operator.ts'
 import type { Destination } from './ssh/destination.ts'
@@ -114,9 +115,7 @@ export function requireOperator({
 
 /** ERR_ORDER_REFUSED for a request that lost against another one with the same serial. */
 export function conflict(): MusterError {
-  return new MusterError('ERR_ORDER_REFUSED', {
-    detail: 'it conflicts with a concurrent change; retry the command',
-  })
+  return new MusterError('ERR_ORDER_REFUSED', { detail: conflictMessage })
 }
 
 function isSlow(call: Promise<unknown>): Promise<boolean> {

@@ -263,3 +263,6 @@ export function isOfEpoch(
 ): boolean {
   return statement.epoch === epoch || statement.kind === 'ban'
 }
+
+/** What the operator is told of a request that lost against another one with the same serial. */
+export const conflictMessage = 'it conflicts with a concurrent change; retry the command'

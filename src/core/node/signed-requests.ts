@@ -6,7 +6,7 @@ import { provenRequestsMax, statementsPerSignerMax } from '../model/limits.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
-import { levelOfStatement } from '../model/statement.ts'
+import { conflictMessage, levelOfStatement } from '../model/statement.ts'
 import { signedStatementCodec } from '../model/wire.ts'
 import { checkSpecChange } from '../planner/spec-change.ts'
 import type { Write } from '../ports.ts'
@@ -53,7 +53,7 @@ export function outdatedRequest({ kind }: Statement): LocalAnswer {
   const message =
     kind === 'without' || kind === 'admit'
       ? "a newer request of this kind already exists: check this machine's clock"
-      : 'it conflicts with a concurrent change; retry the command'
+      : conflictMessage
   return { accepted: false, reason: 'OrderOutdated', message }
 }
 
