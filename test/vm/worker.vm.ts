@@ -95,6 +95,7 @@ async function choose(version: string): Promise<void> {
     echo '${JSON.stringify(object)}' | kubectl apply -f -
     kubectl wait osrollout/os --for=condition=Ready --timeout=40m`,
   )
+  expect(await owner.on('laptop', 'kubectl get osrollout/os -o yaml')).not.toContain('pendingNodes')
 }
 
 async function rollOut(version: string): Promise<void> {

@@ -2,8 +2,7 @@ import type { RolloutResource } from '../../api/resources.ts'
 import type { RolloutSettings } from '../../core/model/rollout.ts'
 import { hasTarget, restartOf } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
-import { listed, spanText } from '../../core/status/phrases.ts'
-import { targetText } from '../../core/status/rollout-machine.ts'
+import { busyNodeMs, silenceText, targetText } from '../../core/status/rollout-machine.ts'
 import { hasCode, MusterError } from '../../errors/index.ts'
 import type { Session } from '../session.ts'
 import type { RolloutResult, WaitOptions } from '../types.ts'
@@ -17,9 +16,6 @@ const [pollIntervalMs, retryIntervalMs] = [500, 2_000]
 
 /** An agent that has just started does not see all nodes yet. A node that stays silent for this long is offline. */
 const silentNodeMs = 15_000
-
-/** Writing an image can keep a slow node from answering, so a node that falls silent during its download gets longer. */
-const busyNodeMs = 300_000
 
 /**
  * A node that hangs with an image gets three boots of ten minutes each. After that, it will not recover.
@@ -110,7 +106,7 @@ export async function followRollout(
       const end = endOf(rollout, submitted, downloading)
       endedAt = end === undefined ? undefined : (endedAt ?? now)
       if (end !== undefined && now - (endedAt ?? now) >= end.afterMs) return { outcome: end.outcome, rollout }
-      const waiting = end !== undefined && silenceText(rollout, end.afterMs)
+      const waiting = end !== undefined && waitingText(rollout, end.afterMs)
       session.emit({ type: 'rollout-progress', rollout, ...(waiting && { waiting }) })
     }
     if (now - startedAt >= timeoutMs) {
@@ -128,10 +124,10 @@ export async function followRollout(
 }
 
 /** Empty while the rollout's own message says what it waits for. */
-function silenceText({ state, items }: RolloutResource, waitMs: number): string {
+function waitingText({ state, items }: RolloutResource, waitMs: number): string {
   if (state !== 'done' && state !== 'none') return ''
   const silent = items.filter(({ progress }) => progress === 'off').map(({ name }) => name)
-  return `Waiting up to ${spanText(waitMs)} for ${listed(silent)} to answer.`
+  return silenceText(silent, waitMs)
 }
 
 /**

@@ -3,6 +3,7 @@ import { membersById } from '../model/member.ts'
 import type { Rollout, RolloutSettings, ShownRelease } from '../model/rollout.ts'
 import { hasTarget, isHeld, restartOf, rolloutOf, shownRelease } from '../model/rollout.ts'
 import { isPresent } from '../planner/context.ts'
+import { listed, spanText } from './phrases.ts'
 import type { StatusInput } from './types.ts'
 
 // The progress of each node in a rollout.
@@ -24,6 +25,14 @@ export interface RolloutMachine {
   readonly progress: RolloutProgress
   /** For people; may be empty. */
   readonly detail: string
+}
+
+/** Writing an image can keep a slow node from answering. Whoever waits for a rollout to end gives it this long. */
+export const busyNodeMs = 300_000
+
+/** The wait for silent nodes, before a rollout ends without them. */
+export function silenceText(names: readonly string[], waitMs: number): string {
+  return `Waiting up to ${spanText(waitMs)} for ${listed(names)} to answer.`
 }
 
 /** The target of a rollout, for example `image 1.2.0`. */

@@ -7,6 +7,7 @@ import { type Choice, choiceOf } from '../../../src/agent/features/rollout-objec
 import { type StatusInput, statusOf } from '../../../src/agent/features/rollout-object/status.ts'
 import { RolloutWatch } from '../../../src/agent/features/rollout-object/watch.ts'
 import type { RolloutResource } from '../../../src/api/resources.ts'
+import type { RolloutStatus } from '../../../src/components/kubernetes.ts'
 import { rolloutOf, writeSystem } from '../../../src/core/model/rollout.ts'
 import { scratchDirectory } from '../../../src/system/disposable.ts'
 import { machine, release } from '../../cli/fake-site.ts'
@@ -30,6 +31,7 @@ describe('the status', () => {
       } as RolloutResource,
       config: null,
       now: 'noon',
+      silentMs: () => Infinity,
       scrub: String,
       ...more,
     })
@@ -41,6 +43,31 @@ describe('the status', () => {
   ])('of a rollout that is %s, with a Secret that is %s, is %s', (reason, secret, wanted) => {
     const { conditions } = shown({ reason }, { config: { reason: secret, message: '' } })
     expect(conditions).toMatchObject([{ reason: wanted }, { reason: wanted }])
+  })
+
+  describe('of a rollout that only a silent node lacks', () => {
+    const rollout = { state: 'done', reason: 'Done', items: [{ ...machine('h2'), progress: 'off' }] } as const
+    const after = (seconds: number, status?: RolloutStatus) =>
+      shown(rollout, {
+        silentMs: () => seconds * 1_000,
+        object: { metadata: { generation: 2 }, ...(status && { status }) },
+      })
+
+    it('is ready only after five minutes, because the node may be busy writing the image', () => {
+      const waiting = { reason: 'NodeSilent', message: 'Waiting up to 5 minutes for h2 to answer.' }
+      expect(after(299).conditions).toMatchObject([
+        { type: 'Ready', status: 'Unknown', ...waiting },
+        { type: 'Reconciling', status: 'True', ...waiting },
+      ])
+      expect(after(300, after(299)).conditions).toMatchObject([{ type: 'Ready', status: 'True' }])
+    })
+
+    it('stays ready on a server that has just started, unless the target has changed', () => {
+      const ready = after(300)
+      expect(after(0, ready)).toEqual(ready)
+      for (const earlier of [{ version: '0.0.1' }, { configuration: '0.0.1' }])
+        expect(after(0, { ...ready, ...earlier }).conditions?.[0]?.reason).toBe('NodeSilent')
+    })
   })
 
   it('pins a tag only once its image is accepted', () => {

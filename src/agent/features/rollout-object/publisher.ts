@@ -40,12 +40,14 @@ export class Publisher {
     if (object === undefined) return
     if (object !== null && config !== undefined) {
       const now = new Date(time.wallMs()).toISOString().replace(/\.\d+/, '')
+      const view = this.#context.view()
       const status = statusOf({
         object,
         asked: watch.asked,
         rollout: this.#progress(),
         config,
         now,
+        silentMs: (nodeId) => view.now - (view.lastHeard(nodeId) ?? view.startedAt),
         scrub: events.scrub,
       })
       if (!sameData(status, object.status)) await kubernetes.rollouts.writeStatus(object, status)

@@ -1,6 +1,7 @@
 import type { RolloutItem, RolloutResource } from '../../../api/resources.ts'
 import type { ObjectCondition, RolloutObject, RolloutStatus } from '../../../components/kubernetes.ts'
-import { rolloutStatusText } from '../../../core/status/rollout-machine.ts'
+import type { NodeId } from '../../../core/model/ids.ts'
+import { busyNodeMs, rolloutStatusText, silenceText } from '../../../core/status/rollout-machine.ts'
 import { architectureNamed } from '../../../system/architectures.ts'
 import { imageIdPrefix } from '../../../system/image-set-id.ts'
 import { type Asked, choiceOf, type Finding, isRecreated, repositoryOf } from './choice.ts'
@@ -13,6 +14,8 @@ export interface StatusInput {
   /** Why the exported configuration is not in the plan; null if it is, or there is none. */
   readonly config: Finding | null
   readonly now: string
+  /** How long this server has not heard from a node. It knows of no silence before its own start. */
+  readonly silentMs: (nodeId: NodeId) => number
   readonly scrub: (text: string) => string
 }
 
@@ -117,18 +120,37 @@ function isTarget(id: string, { image, items }: RolloutResource): boolean {
   return image === null ? items.filter(takesPart).every(runsIt) : image.id === id
 }
 
-function progressOf({ rollout, asked }: StatusInput): Finding {
+function progressOf(input: StatusInput): Finding {
+  const { rollout, asked } = input
   const { serial, applied, reason, message, hint } = rollout
   if (serial > applied)
     return { reason: 'Pending', message: "Waiting for the voters to apply the operator's request." }
   // The check's output may differ at every attempt.
   if (reason === 'CheckFails')
     return { reason, message: 'The pre-reboot check fails. `muster rollout status` shows its output.' }
+  const awaited = reason === 'Done' ? awaitedNodes(input) : []
+  if (awaited.length > 0) return { reason: 'NodeSilent', message: silenceText(awaited, busyNodeMs) }
   if (reason === 'Done' || reason === 'NothingOrdered') return { reason: 'Succeeded', message }
   return {
     reason: reason === 'Held' && asked?.spec.suspend ? 'Suspended' : reason,
     message: `${message} ${hint}`.trim(),
   }
+}
+
+/**
+ * The offline nodes that may only be busy. A server that has rebooted cannot tell which of them was downloading, so all
+ * get the time. A rollout that has ended does not wait again.
+ */
+function awaitedNodes({ object: { status }, rollout, silentMs }: StatusInput): readonly string[] {
+  const hasEnded =
+    status?.conditions?.some(({ reason }) => reason === 'Succeeded') === true &&
+    (rollout.image === null || status.version === rollout.image.version) &&
+    status.configuration === rollout.config?.version
+  if (hasEnded) return []
+  return rollout.items
+    .filter(({ nodeId, progress }) => progress === 'off' && silentMs(nodeId) < busyNodeMs)
+    .map(({ name }) => name)
+    .toSorted()
 }
 
 function conditionsOf(
