@@ -8,7 +8,7 @@ import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
 import { watchConsole } from './support/console.ts'
 import { isoOf, versionOf } from './support/images.ts'
 import { installFromHere } from './support/installed-lab.ts'
-import { reached } from './support/machines.ts'
+import { reached, vmUntil } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { upgrade } from './support/slots.ts'
 import { isGood, shell, steppedLab } from './support/stepped-lab.ts'
@@ -135,7 +135,15 @@ describe.skipIf(isSkipped)(`an encrypted machine${skipNote}`, () => {
 
   it('installs on the selected disk, and encrypts its data disk with the same recovery key', async () => {
     makeDisks(lab)
-    const log = await (await powerOn(lab, 'large'))(/"volumes": \S+ is mounted|cannot be mounted/, 600)
+    const log = await (
+      await powerOn(lab, 'large')
+    )(/"volumes": \S+ is mounted|cannot be mounted|not selected yet/, 600)
+    await vmUntil(
+      lab,
+      'the data disk is mounted',
+      240,
+      async () => (await run(`findmnt -no FSTYPE ${volumes} || true`)).includes('xfs') || undefined,
+    )
     expect(log).toContain('install.disk (min_size: 4GB) matches /dev/vda')
     const copy = await run(`echo ${planted} >${volumes}/text; mount -o remount,ro ${volumes}
 tr -d '\\n' </config/keys/recovery | cryptsetup open --readonly --key-file - $(losetup -rf --show /dev/sda1) copy

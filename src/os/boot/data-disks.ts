@@ -88,11 +88,12 @@ export class DataDisks {
 
   async #mountAll(rules: readonly DataDiskRule[], isEarly: boolean): Promise<readonly DataDiskFault[]> {
     const { root, run } = this.#machine
-    await run(['udevadm', 'settle', '--timeout=20']).catch(() => undefined)
+    const settled = await run(['udevadm', 'settle', '--timeout=20']).catch(() => undefined)
     const choices = chooseDataDisks(rules, {
       disks: (await surveyDisks(this.#installer)).filter(({ path }) => path !== readBoot(root)?.disk),
       records: await readDataDiskRecords(root),
       isEncrypted: exists(root, systemPaths.unlocked),
+      isUdevBusy: settled?.exitCode !== 0,
     })
     const { mounted } = await readDataDiskState(root)
     const faults: DataDiskFault[] = []

@@ -48,6 +48,8 @@ export interface DataDiskSituation {
   readonly records: readonly DataDiskRecord[]
   /** Whether the system disk is encrypted. */
   readonly isEncrypted: boolean
+  /** Serial numbers and paths come from udev. Until it is done, a disk may seem to belong to another rule. */
+  readonly isUdevBusy?: boolean
 }
 
 type InstallBlock = Readonly<Record<string, unknown>> | undefined
@@ -92,7 +94,7 @@ export function ruleFaults(
 
 export function chooseDataDisks(
   rules: readonly DataDiskRule[],
-  { disks, records, isEncrypted }: DataDiskSituation,
+  { disks, records, isEncrypted, isUdevBusy = false }: DataDiskSituation,
 ): readonly DataDiskChoice[] {
   const recorded = rules.map((rule) => findRecorded(rule, disks, records))
   const free = disks.filter((disk) => !recorded.some((each) => each?.kind === 'known' && each.disk === disk))
@@ -100,7 +102,14 @@ export function chooseDataDisks(
   return rules.map((rule, index) => {
     const rivals = open.filter((each) => each !== rule)
     const candidates = free.filter(({ dataLabel }) => !rivals.some(({ name }) => name === dataLabel?.name))
-    return recorded[index] ?? select(rule, candidates, rivals, isEncrypted)
+    const choice = recorded[index] ?? select(rule, candidates, rivals, isEncrypted)
+    return isUdevBusy && (choice.kind === 'empty' || choice.kind === 'adopt')
+      ? fault(
+          rule,
+          'is not selected yet, because udev is still identifying devices',
+          'Wait. If it takes more than a few minutes, see `journalctl -u systemd-udevd`.',
+        )
+      : choice
   })
 }
 

@@ -119,6 +119,18 @@ describe.skipIf(imageToolsLacking !== '')(`a data disk${skipNote(imageToolsLacki
     expect([await whyOff(), mounts().at(-1)]).toEqual(['', '/dev/spare1'])
   })
 
+  it('is selected only once udev has identified the disks, but mounted without that afterwards', async () => {
+    const disk = newDisk('first')
+    let exitCode = 1
+    machine.programs.set('udevadm settle', () => ({ exitCode }))
+    expect(await boot([disk])).toMatch(/"volumes" .* is not selected yet, because udev/)
+    expect(statSync(disk).blocks).toBe(0)
+    exitCode = 0
+    expect(await boot([disk])).toBe('')
+    exitCode = 1
+    expect([await boot([disk]), mounts().at(-1)]).toEqual(['', '/dev/first1'])
+  })
+
   it('is finished after a power cut at any write', async () => {
     for (let writes = 0; ; writes++) {
       rmSync(join(machine.root, '/config/data-disks.json'), { force: true })
