@@ -10,8 +10,10 @@ async function main(argv: readonly string[]): Promise<number> {
   }
   if (runsPods && (command === 'kubectl' || command === 'ctr')) {
     const tool =
-      command === 'ctr' ? (await import('./upstream/containerd.ts')).ctr : [`${kubernetes}/kubectl`]
-    process.execve?.('/usr/bin/env', ['env', ...tool, ...rest], process.env)
+      command === 'ctr'
+        ? (await import('./upstream/containerd.ts')).ctr(rest)
+        : [`${kubernetes}/kubectl`, ...rest]
+    process.execve?.('/usr/bin/env', ['env', ...tool], process.env)
   }
   if (['token rotate', 'certificate rotate-ca'].includes(argv.slice(0, 2).join(' '))) {
     await (await import('./rotate.ts')).rotate(argv)

@@ -1,5 +1,5 @@
 // Proves that the README leads to a running pod, and that with `--pods` the double does what k3s adds to Kubernetes.
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { address4Of } from '../../src/lab/addresses.ts'
@@ -164,6 +164,10 @@ describe.skipIf(!isRoot)('a server and a worker with pods (needs root)', () => {
 
   it('keeps a volume on its node, also through a power cut', async () => {
     await lab.cutPower(worker)
+    // containerd does not sync its id.
+    const introspection = pathOn(worker, `${data}/agent/containerd/io.containerd.grpc.v1.introspection`)
+    mkdirSync(introspection, { recursive: true })
+    writeFileSync(join(introspection, 'uuid'), '')
     await lab.start(worker)
     await soon(() => pageAt(server)).toBe('started\nstarted\n')
     expect(readdirSync(pathOn(worker, `${data}/storage`))).toEqual([expect.stringMatching(/_default_web$/)])

@@ -12,7 +12,13 @@ import { cniDirectory, forgetStaleSubnet } from './flannel.ts'
 const state = '/run/k3s/containerd'
 const streamPort = 10_010
 export const containerdSocket: string = `${state}/containerd.sock`
-export const ctr: readonly string[] = ['ctr', '--address', containerdSocket, '--namespace', 'k8s.io']
+
+/** The command line of `k3s ctr`. This containerd may be too old for `sync_fs`, so an import ends with a sync. */
+export function ctr(words: readonly string[]): readonly string[] {
+  const line = ['ctr', '--address', containerdSocket, '--namespace', 'k8s.io', ...words]
+  const isImport = words.includes('import') && !words.includes('--help')
+  return isImport ? ['sh', '-c', '"$@" && sync -f /var/lib/rancher/k3s', 'sh', ...line] : line
+}
 
 export interface ContainerdInit {
   readonly data: string
@@ -44,13 +50,14 @@ async function reachCri(): Promise<void> {
   const socket = connect(streamPort, '127.0.0.1')
   await once(socket, 'connect')
   socket.destroy()
-  await run([...ctr, 'version'])
+  // Not `version`: that creates an id file, and fails for good once a power cut has emptied it.
+  await run(ctr(['namespaces', 'list']))
 }
 
 async function importOnce(archive: string, mark: string): Promise<void> {
   const { size, mtimeMs } = statSync(archive)
   if (read(mark) === `${size} ${mtimeMs}`) return
-  await run([...ctr, 'images', 'import', '-'], decompressed(archive))
+  await run(ctr(['images', 'import', '-']), decompressed(archive))
   write(mark, `${size} ${mtimeMs}`)
   log('info', `Imported images from ${archive}`)
 }
