@@ -52,3 +52,27 @@ export async function writeKubeletShutdown({ agent }: K3sLayout): Promise<void> 
   const path = join(agent, 'etc/kubelet.conf.d', kubeletShutdown.path)
   if ((await readPolled(path)) !== kubeletShutdown.text) await writeDurably(path, kubeletShutdown.text, 0o600)
 }
+
+/**
+ * containerd records a layer as unpacked while its files are only in memory, and never unpacks it again: after a power
+ * cut they would stay empty. Pulls need a setting of their own, because they bypass the diff service. k3s imports one of
+ * the two directories when it starts, by the version of its template.
+ */
+export async function writeContainerdSync({ agent }: K3sLayout): Promise<void> {
+  for (const [directory, version, images] of [
+    ['config-v3.toml.d', 3, 'io.containerd.cri.v1.images'],
+    ['config.toml.d', 2, 'io.containerd.grpc.v1.cri'],
+  ] as const) {
+    const path = join(agent, 'etc/containerd', directory, '10-muster.toml')
+    const text = `# Written by muster. A file with a later name overrides it.
+version = ${version}
+
+[plugins.'io.containerd.service.v1.diff-service']
+sync_fs = true
+
+[plugins.'${images}']
+image_pull_with_sync_fs = true
+`
+    if ((await readPolled(path)) !== text) await writeDurably(path, text, 0o600)
+  }
+}

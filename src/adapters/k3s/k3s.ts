@@ -25,7 +25,7 @@ import { hashOfCa, makeAuthority } from './authority.ts'
 import { cleanBackups } from './backups.ts'
 import { CertificateWatch } from './certificate-watch.ts'
 import { confirmRemoval } from './confirm-removal.ts'
-import { readK3sFiles, readOwned, writeKubeletShutdown, writeOwned } from './disk.ts'
+import { readK3sFiles, readOwned, writeContainerdSync, writeKubeletShutdown, writeOwned } from './disk.ts'
 import { describeDatabase } from './etcd-database.ts'
 import { EtcdGateway } from './etcd-gateway.ts'
 import { readMemberId } from './etcd-log.ts'
@@ -218,6 +218,7 @@ class K3sDriver implements Distribution {
         if (!isAlive(await services.state(unit.name))) await this.#components.beforeStart?.()
         if (!(await this.#isAnythingAlive())) await this.#unpacked.tidy()
         if (this.#init.delaysShutdown === true) await writeKubeletShutdown(this.#layout)
+        await writeContainerdSync(this.#layout)
         await services.start(unit)
         this.#certificates.started(this.#components.wallClock(), performance.now())
         return done

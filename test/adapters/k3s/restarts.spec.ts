@@ -1,4 +1,4 @@
-// Proves what k3s is told about a shutdown of its machine, and that it is restarted when the network of its pods is gone.
+// Proves what k3s is told about a shutdown or a power cut, and that it is restarted when the network of its pods is gone.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -40,6 +40,38 @@ it.each([true, false])('the kubelet delays a shutdown where it may: %s', async (
   const path = join(root, 'var/lib/rancher/k3s/agent/etc/kubelet.conf.d', kubeletShutdown.path)
   expect(existsSync(path) && readFileSync(path, 'utf8')).toBe(delaysShutdown && kubeletShutdown.text)
   rmSync(root, { recursive: true })
+})
+
+it('containerd is told to sync what it unpacks before k3s starts, whichever template it has', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'muster-sync-'))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  const read = (directory: string): string =>
+    readFileSync(join(root, 'var/lib/rancher/k3s/agent/etc/containerd', directory, '10-muster.toml'), 'utf8')
+  const seen: string[] = []
+  const start = async ({ name }: { name: string }): Promise<void> => {
+    if (name === 'k3s-agent') seen.push(read('config.toml.d'), read('config-v3.toml.d'))
+  }
+  const exec = () => Promise.resolve({ exitCode: 0, stdout: '', stderr: '' })
+  const components = { services: { ...servicesWith(), start }, exec, wallClock: () => new Date() }
+  const driver = createK3s(components, { binary: '/bin/sh', root, nodePassword: '' })
+  const result = await driver.run({
+    kind: 'start',
+    role: 'agent',
+    files: [],
+    allow: 'all',
+    barred: [],
+    restart: false,
+    direct: [],
+  })
+  expect(result).toEqual({ kind: 'done', step: 'start' })
+  expect(seen).toEqual([
+    expect.stringMatching(
+      /^version = 2$.*diff-service'\]\nsync_fs = true$.*grpc\.v1\.cri'\]\nimage_pull_with_sync_fs = true$/ms,
+    ),
+    expect.stringMatching(
+      /^version = 3$.*diff-service'\]\nsync_fs = true$.*cri\.v1\.images'\]\nimage_pull_with_sync_fs = true$/ms,
+    ),
+  ])
 })
 
 it("a server hands etcd's lead over before a planned restart of k3s", async () => {

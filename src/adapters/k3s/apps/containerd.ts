@@ -65,7 +65,7 @@ export class Containerd implements ImageStore {
     }
     if (missing.size > 0)
       await this.#images(
-        ['import', '-'],
+        ['import', ...(await this.#syncFlags()), '-'],
         AbortSignal.any([signal, AbortSignal.timeout(importMsMax)]),
         ociArchive(missing, pathOf),
       )
@@ -91,6 +91,12 @@ export class Containerd implements ImageStore {
 
   pathOf({ sha256 }: AppBlob): string {
     return join(this.#init.directory, 'io.containerd.content.v1.content/blobs/sha256', sha256)
+  }
+
+  /** Without both, a power cut can leave the unpacked files empty for good. A `ctr` before 2.0 may lack them. */
+  async #syncFlags(): Promise<readonly string[]> {
+    const known = (await this.#images(['import', '--help'])).split(/\s+/)
+    return ['--local', '--sync-fs'].filter((flag) => known.includes(flag))
   }
 
   async #list(): Promise<readonly Listed[]> {
