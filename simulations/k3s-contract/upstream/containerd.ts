@@ -50,7 +50,7 @@ async function reachCri(): Promise<void> {
   const socket = connect(streamPort, '127.0.0.1')
   await once(socket, 'connect')
   socket.destroy()
-  // Not `version`: that creates an id file, and fails for good once a power cut has emptied it.
+  // Not `version`: that creates an id file, and fails permanently once a power cut has emptied it.
   await run(ctr(['namespaces', 'list']))
 }
 

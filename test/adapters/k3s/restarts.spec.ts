@@ -11,6 +11,16 @@ import { rebuildPodNetwork } from '../../../src/components/pod-network.ts'
 import { kubeletShutdown } from '../../../src/core/k3s/shutdown.ts'
 import type { ServiceManager, ServiceState } from '../../../src/core/ports.ts'
 
+const startWorker = {
+  kind: 'start',
+  role: 'agent',
+  files: [],
+  allow: 'all',
+  barred: [],
+  restart: false,
+  direct: [],
+} as const
+
 /** Services of which one runs at most. */
 function servicesWith(running?: { readonly name: string; readonly pid: number }): ServiceManager {
   const absent = { state: 'absent', pid: undefined, restarts: 0, detail: '' } as const
@@ -27,15 +37,7 @@ it.each([true, false])('the kubelet delays a shutdown where it may: %s', async (
   const exec = () => Promise.resolve({ exitCode: 0, stdout: '', stderr: '' })
   const components = { services: servicesWith(), exec, wallClock: () => new Date() }
   const driver = createK3s(components, { binary: '/bin/sh', root, nodePassword: '', delaysShutdown })
-  await driver.run({
-    kind: 'start',
-    role: 'agent',
-    files: [],
-    allow: 'all',
-    barred: [],
-    restart: false,
-    direct: [],
-  })
+  await driver.run(startWorker)
   // k3s passes this directory to the kubelet.
   const path = join(root, 'var/lib/rancher/k3s/agent/etc/kubelet.conf.d', kubeletShutdown.path)
   expect(existsSync(path) && readFileSync(path, 'utf8')).toBe(delaysShutdown && kubeletShutdown.text)
@@ -54,15 +56,7 @@ it('containerd is told to sync what it unpacks before k3s starts, whichever temp
   const exec = () => Promise.resolve({ exitCode: 0, stdout: '', stderr: '' })
   const components = { services: { ...servicesWith(), start }, exec, wallClock: () => new Date() }
   const driver = createK3s(components, { binary: '/bin/sh', root, nodePassword: '' })
-  const result = await driver.run({
-    kind: 'start',
-    role: 'agent',
-    files: [],
-    allow: 'all',
-    barred: [],
-    restart: false,
-    direct: [],
-  })
+  const result = await driver.run(startWorker)
   expect(result).toEqual({ kind: 'done', step: 'start' })
   expect(seen).toEqual([
     expect.stringMatching(

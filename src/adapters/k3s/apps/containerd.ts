@@ -93,7 +93,7 @@ export class Containerd implements ImageStore {
     return join(this.#init.directory, 'io.containerd.content.v1.content/blobs/sha256', sha256)
   }
 
-  /** Without both, a power cut can leave the unpacked files empty for good. A `ctr` before 2.0 may lack them. */
+  /** Without both, a power cut can leave unpacked files permanently empty. A `ctr` before 2.0 may lack them. */
   async #syncFlags(): Promise<readonly string[]> {
     const known = (await this.#images(['import', '--help'])).split(/\s+/)
     return ['--local', '--sync-fs'].filter((flag) => known.includes(flag))
