@@ -119,7 +119,7 @@ export class EmulatedPi {
       text += more
       appendFileSync(join(this.#directory, 'console.log'), more)
       const end = text.slice(-more.length - 200)
-      if (board === 'pi3' && end.includes('muster: drivers loaded')) replugged ??= this.#replug()
+      if (board === 'pi3' && end.includes('Linux version')) replugged ??= this.#replug()
       if (until.test(end) || /Kernel panic - |reboot: Restarting/.test(end)) qemu.kill()
     })
     await once(qemu, 'close')
@@ -127,13 +127,18 @@ export class EmulatedPi {
     return text
   }
 
-  /** QEMU's USB controller reports a device only once, and U-Boot has taken that report. */
+  /**
+   * QEMU's USB controller reports a device only once, and U-Boot has taken that report. A running driver can miss the
+   * next one, so the board is paused and the disk plugged in again before Linux loads its driver.
+   */
   async #replug(): Promise<void> {
     const socket = join(this.#directory, 'monitor')
-    await monitor(socket, [{ execute: 'device_del', arguments: { id: 'disk' } }])
+    await monitor(socket, [{ execute: 'stop' }, { execute: 'device_del', arguments: { id: 'disk' } }])
+    // QEMU releases the card a moment after it has removed the disk.
     await sleep(2_000)
     await monitor(socket, [
       { execute: 'device_add', arguments: { driver: 'usb-storage', drive: 'card', port: '1' } },
+      { execute: 'cont' },
     ])
   }
 }
