@@ -8,7 +8,7 @@ import { ChunkFrames, chunksProtocol } from './chunk-frames.ts'
 import { ChunkRateLimit } from './chunk-rate-limit.ts'
 import type { ReadChunk } from './chunk-server.ts'
 import { ChunkServer } from './chunk-server.ts'
-import { type MemberGater, MemberProtocol } from './member-protocol.ts'
+import { ended, type MemberGater, MemberProtocol } from './member-protocol.ts'
 import { widenWindow } from './paced-writer.ts'
 import type { ChunkLimits } from './settings.ts'
 
@@ -77,9 +77,9 @@ export class Libp2pChunks extends MemberProtocol implements ChunkExchange {
     const known = this.#streams.get(peer)
     if (known !== undefined) return known
     const onEnd = (): void => void this.#streams.delete(peer)
-    const { responseTimeoutMs } = this.#init.limits
+    const { responseTimeoutMs, idleMs } = this.#init.limits
     const opening = this.open(peer, AbortSignal.timeout(responseTimeoutMs)).then(
-      (stream) => new ChunkStream({ stream, responseTimeoutMs, onEnd }),
+      (stream) => new ChunkStream({ stream, responseTimeoutMs, idleMs, onEnd }),
     )
     this.#streams.set(peer, opening)
     opening.catch(onEnd)
@@ -104,6 +104,8 @@ export interface ChunkStreamInit {
   readonly stream: Stream
   /** How long the peer may be silent while a response is due. */
   readonly responseTimeoutMs: number
+  /** How long the stream stays open while none is due. */
+  readonly idleMs: number
   readonly onEnd: () => void
 }
 
@@ -159,13 +161,13 @@ class ChunkStream {
     }
   }
 
-  /** Restarts the timeout for the peer's next response. */
+  /** Restarts the timeout for the peer's next response, or for this node's next request. */
   #resetTimeout(): void {
+    const { responseTimeoutMs, idleMs } = this.#init
     clearTimeout(this.#timeout)
-    if (this.#pending.length === 0) return
-    this.#timeout = setTimeout(
-      () => this.end(new Error('the peer is not responding')),
-      this.#init.responseTimeoutMs,
-    )
+    this.#timeout =
+      this.#pending.length === 0
+        ? setTimeout(() => this.end(ended), idleMs).unref()
+        : setTimeout(() => this.end(new Error('the peer is not responding')), responseTimeoutMs)
   }
 }

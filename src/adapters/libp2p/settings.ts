@@ -43,6 +43,8 @@ export interface ChunkLimits {
   readonly waitMs: number
   /** How long a peer may stall while it sends or reads a response. */
   readonly responseTimeoutMs: number
+  /** A stream without requests is closed after this time, because a link that has one is never spare. */
+  readonly idleMs: number
 }
 
 /** Every wait and bound of the adapter. Tests shorten them; nothing else should. */
@@ -165,6 +167,7 @@ export const defaultLimits: NetworkLimits = {
     slotHoldMs: 2_000,
     waitMs: 1_000,
     responseTimeoutMs: 15_000,
+    idleMs: 60_000,
   },
 }
 

@@ -1,4 +1,5 @@
-// Proves the promises of port ChunkExchange on the fake in one process and on real hosts in a network namespace.
+// Proves the promises of port ChunkExchange on the fake in one process and on real hosts in a network namespace, and
+// that a finished transfer does not hold a spare link open.
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'
@@ -6,6 +7,7 @@ import { chunkExchangeSuite } from '../../../src/testing/chunk-exchange-suite.ts
 import { canNetns, createNetLab } from '../../support/netns.ts'
 
 const child = fileURLToPath(new URL('chunks-child.ts', import.meta.url))
+const spareChild = fileURLToPath(new URL('spare-chunks-child.ts', import.meta.url))
 
 describe('the exchange of chunks in memory', () => {
   it.each(chunkExchangeSuite)('$name', async ({ run }) => {
@@ -32,5 +34,17 @@ describe.skipIf(!canNetns)('real hosts (skipped without root and network namespa
     } finally {
       await lab.close()
     }
+  }, 90_000)
+
+  it('close a spare link that has carried chunks, and fetch on the next one', async () => {
+    await using lab = await createNetLab('muster-spare', [{ ipv4: '10.9.0.1/24' }])
+    const hosts = lab.host(0).node(spareChild)
+    await hosts.until('two closed links', (line) => (line as { closed?: number }).closed === 2, 30_000)
+    expect(hosts.lines).toEqual([
+      { fetched: 'a chunk' },
+      { closed: 1 },
+      { fetched: 'a chunk' },
+      { closed: 2 },
+    ])
   }, 90_000)
 })

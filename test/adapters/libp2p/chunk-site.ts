@@ -13,6 +13,7 @@ export async function startSite(
   count: number,
   strangers: number,
   chunks: Partial<typeof defaultLimits.chunks>,
+  spareAfterMs = defaultLimits.spareAfterMs,
 ): Promise<readonly RealNetwork[]> {
   const networks: RealNetwork[] = []
   for (let node = 0; node < count; node++) {
@@ -28,7 +29,7 @@ export async function startSite(
           remembered: [],
           discovery: { mdns: false, beacon: true, dht: false },
           protocolVersion: 1,
-          limits: { chunks: { ...defaultLimits.chunks, ...chunks } },
+          limits: { spareAfterMs, chunks: { ...defaultLimits.chunks, ...chunks } },
         },
       ),
     )
