@@ -67,6 +67,7 @@ export const coverageNames = [
   'newest level reached from 0.2.0',
   'newest level reached from 0.3.0',
   'newest level reached from 0.4.0',
+  'newest level reached from 0.5.0',
   'two votes in one ballot found out',
   'bad plan refused',
   'too many identities refused a birth',

@@ -28,7 +28,7 @@ const upgrades: readonly CoverageName[] = [
   'level raised',
   'newest level reached from 0.1.0',
   'newest level reached from 0.2.0',
-  'newest level reached from 0.3.0',
+  'newest level reached from 0.5.0',
   'newest level reached from 0.4.0',
 ]
 

@@ -134,7 +134,7 @@ export const faultSchema = z.discriminatedUnion('kind', [
     at: ms,
     forMs: ms,
     node,
-    to: z.enum(['0.2.0', '0.3.0', '0.4.0']).optional(),
+    to: z.enum(['0.2.0', '0.3.0', '0.4.0', '0.5.0']).optional(),
   }),
   /** The agent goes down and comes back with this version of the protocol. */
   z.object({ kind: z.literal('upgrade'), at: ms, forMs: ms, node, version: z.number().int().min(1) }),
@@ -361,7 +361,7 @@ export const planSchema = z.object({
   /** Those that run `recentRelease` at first. The others run the current core. */
   recent: z.array(node).optional(),
   /** By default 0.3.0. */
-  recentRelease: z.enum(['0.3.0', '0.4.0']).optional(),
+  recentRelease: z.enum(['0.3.0', '0.4.0', '0.5.0']).optional(),
   /** Who comes in, as the files of all machines say it; by default everybody with the token. */
   admission: z.enum(['approve', 'voucher']).optional(),
   /** How many machines the voucher in these files lets in; by default as many as there are. */

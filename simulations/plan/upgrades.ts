@@ -22,11 +22,11 @@ export function withPreviousRelease(plan: Plan, random: Random): Plan {
   }
 }
 
-/** Puts 0.3.0 or 0.4.0 into a site with older machines: in place of all of them, or as the release to which some go first. */
+/** Puts 0.4.0 or 0.5.0 into a site with older machines: in place of all of them, or as the release to which some go first. */
 export function withRecentRelease(plan: Plan, random: Random): Plan {
   const { old = [], previous = [] } = plan
   const isOnly = random.unit() < 0.7
-  const recentRelease = random.unit() < 0.5 ? '0.3.0' : '0.4.0'
+  const recentRelease = random.unit() < 0.5 ? '0.4.0' : '0.5.0'
   const faults = plan.faults.map((fault): Fault => {
     if (fault.kind !== 'renew') return fault
     const { to: _, ...toCurrent } = fault

@@ -5,6 +5,7 @@ import * as first from './muster-0-1-0.js'
 import * as second from './muster-0-2-0.js'
 import * as third from './muster-0-3-0.js'
 import * as fourth from './muster-0-4-0.js'
+import * as fifth from './muster-0-5-0.js'
 
 /** A released core, with its codec. */
 interface ReleasedCore {
@@ -17,7 +18,7 @@ interface ReleasedCore {
 }
 
 /** The version of muster on a simulated machine. */
-export type MusterVersion = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0' | 'current'
+export type MusterVersion = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0' | '0.5.0' | 'current'
 
 /** The releases that run beside the current core. */
 export const released: Readonly<Record<Exclude<MusterVersion, 'current'>, ReleasedCore>> = {
@@ -25,6 +26,7 @@ export const released: Readonly<Record<Exclude<MusterVersion, 'current'>, Releas
   '0.2.0': { ...second, level: 2, rulesVersion: 3 },
   '0.3.0': { ...third, level: 3, rulesVersion: 4 },
   '0.4.0': { ...fourth, level: 4, rulesVersion: 4 },
+  '0.5.0': { ...fifth, level: 5, rulesVersion: 4 },
 }
 
 const versions: readonly string[] = [...Object.keys(released), 'current']
