@@ -104,7 +104,7 @@ describe('servers and voters', () => {
     const world = run(4, { ...site, faults: [{ kind: 'renew', at: 50_000, forMs: 500, node: 3 }] }, (now) => {
       if (now.timeline.now > 45_000) before ??= rolesIn(now)
       if (now.timeline.now < 80_000 || now.timeline.now >= 81_000) return
-      expect(viewOf(now, 0).chain.newest?.plan.header.level).toBe(5)
+      expect(viewOf(now, 0).chain.newest?.plan.header.level).toBe(6)
       expect(rolesIn(now)).toEqual(before)
       now.powerOff(now.machines[before!.servers.at(-1)!]!, 'power cut', undefined)
     })

@@ -136,7 +136,7 @@ it('an image goes from chunks into the free slot, and the machine restarts into 
 
 it('a node announces no higher level than the image supports to which it may fall back', async () => {
   const records = withBlessing(noRecords, one.manifest.imageId, 1)
-  expect(await safeLevel(root)).toBe(5)
+  expect(await safeLevel(root)).toBe(6)
   const boot = {
     mode: 'installed',
     imageId: two.manifest.imageId,
@@ -146,10 +146,10 @@ it('a node announces no higher level than the image supports to which it may fal
   write('run/muster/boot.json', JSON.stringify(boot))
   expect(await safeLevel(root)).toBe(2)
   write('config/images.json', encodeRecords(withBlessing(records, two.manifest.imageId, 1)))
-  expect(await safeLevel(root)).toBe(5)
+  expect(await safeLevel(root)).toBe(6)
   // The first image has nothing to fall back to.
   write('config/images.json', encodeRecords(noRecords))
-  expect(await safeLevel(root)).toBe(5)
+  expect(await safeLevel(root)).toBe(6)
   write('config/images.json', encodeRecords(records))
   rmSync(join(root, 'efi'), { recursive: true })
   expect(await safeLevel(root)).toBe(1)

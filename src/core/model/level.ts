@@ -10,9 +10,13 @@ import type { PlanHeader } from './plan.ts'
 //   4  what was revoked cannot return, and a request for an epoch or a heal carries its bans and its new token;
 //      a maintenance window has weekdays and a time zone
 //   5  a rollout can be delegated to Kubernetes, restart nodes, and ignore holds
+//   6  muster 0.6.0, with no new forms
 
 /** The highest level that this version understands. */
-export const levelMax = 5
+export const levelMax = 6
+
+/** The lowest level of a cluster in which this version runs. An older cluster is upgraded through muster 0.5.0. */
+export const levelMin = 5
 
 /** The version of muster as a node's record shows it, with the highest level that the node understands. */
 export function announce(version: string, level: number): string {

@@ -184,7 +184,7 @@ describe('at level 2, whose plans carry no signatures', () => {
     cluster.start(2)
     for (const host of [0, 1, 2]) cluster.tell(host, { kind: 'proven' })
     cluster.run(20_000)
-    expect(planOf(cluster, 2)).toMatchObject({ header: { level: 5 }, body: { operatorSerial: 1 } })
+    expect(planOf(cluster, 2)).toMatchObject({ header: { level: 6 }, body: { operatorSerial: 1 } })
     for (const from of [emptyChain, held]) expect(verdict(from, cluster.view(0).chain)).toBeUndefined()
   })
 })

@@ -160,11 +160,11 @@ describe('a ban', () => {
     expect(cluster.view(3).door.blocked).toEqual({ '10.77.0.2': idsOf(1) })
   })
 
-  it('of a server with muster 0.2.0 lets the others reach level 5', () => {
+  it('of a server with muster 0.2.0 lets the others reach level 6', () => {
     const cluster = three((index) => ({ facts: factsOf(index, {}, announce('0', 2)) }))
     order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
     for (const host of [0, 2]) cluster.tell(host, { kind: 'proven' })
-    expect(cluster.run(30_000, () => planOf(cluster)!.header.level === 5)).toBe(true)
+    expect(cluster.run(30_000, () => planOf(cluster)!.header.level === 6)).toBe(true)
     expect(members(cluster)).toEqual([0, 1, 2])
   })
 

@@ -161,7 +161,7 @@ describe.skipIf(stubLacking !== '')(`a unified kernel image${skipNote(stubLackin
     expect(textOf(bytes, '.cmdline')).toContain(`muster.root=${verity.imageId} muster.blocks=25`)
     expect(textOf(bytes, '.cmdline')).toMatch(/ console=ttyS1,115200$/)
     expect(textOf(bytes, '.osrel')).toContain('IMAGE_VERSION=1.2.3\n')
-    expect(readUki(bytes)?.level).toBe(5)
+    expect(readUki(bytes)?.level).toBe(6)
     const sections = readSections(bytes) ?? []
     const sorted = sections.toSorted((a, b) => a.virtualAddress - b.virtualAddress)
     expect(sorted.length).toBeGreaterThan(4)
