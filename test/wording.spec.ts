@@ -129,8 +129,7 @@ describe('the search', () => {
 describe('what users read', () => {
   const pages = globSync('**/*.md', { cwd: `${top}/docs` }).filter((name) => !internalPages.test(name))
   const files = [
-    // The strings of src/testing are titles of tests.
-    ...[...readTree(top, ['src'])].filter(([path]) => !path.startsWith('src/testing/')),
+    ...readTree(top, ['src']),
     ...[
       ...globSync(['{README,SECURITY}.md', 'examples/**/*.md'], { cwd: top }),
       ...pages.map((name) => `docs/${name}`),

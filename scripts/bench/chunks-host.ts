@@ -8,7 +8,7 @@ import { ChunkFetcher } from '../../src/agent/chunk-fetcher.ts'
 import { indexFile, ServedFiles } from '../../src/system/served-files.ts'
 import { settleHeap } from '../../src/system/small-heap.ts'
 import { realTime } from '../../src/system/time.ts'
-import { secretNamed } from '../../src/testing/network-suite.ts'
+import { secretNamed } from '../../test/support/ports/network-suite.ts'
 import { keysOf } from '../../test/adapters/libp2p/keys.ts'
 
 // As in `muster agent`.

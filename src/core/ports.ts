@@ -6,7 +6,7 @@ import type { OverlayIntent, OverlayState } from './overlay/intent.ts'
 import type { DataOrigin, K3sObservation, K3sSecrets, K3sStep, K3sStepResult } from './k3s/types.ts'
 
 // The ports: what the core's effects need from the outside. Network, Store and OverlayDevice each
-// have an acceptance suite in src/testing, which the real adapter and the fake both pass. (`Crypto` is in
+// have an acceptance suite in test/support/ports, which the real adapter and the fake both pass. (`Crypto` is in
 // model/crypto.ts, because the core itself calls it.)
 
 export type { DiscoveredVia, LinkPath, PeerAddress, RefusalCode }

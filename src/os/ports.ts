@@ -1,5 +1,5 @@
 // The ports of the operating system: disks, boot entries, images and the firmware. DiskTarget and BootEntries each have
-// an acceptance suite in src/testing, which the real adapter and the fake both pass.
+// an acceptance suite in test/support/ports, which the real adapter and the fake both pass.
 
 import type { MachineProtection } from '../core/model/protection.ts'
 import type { RunProgram } from '../core/ports.ts'

@@ -170,14 +170,12 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/image',
     'cli',
   ],
-  testing: ['core', 'os/model', 'os/ports', 'testing'],
   index: ['core', 'config', 'api', 'components', 'agent', 'client'],
 }
 
 /** What the simulations may import of `src`. */
 const simulationsMayImport: readonly string[] = [
   'core',
-  'testing',
   'api',
   'agent',
   'client',

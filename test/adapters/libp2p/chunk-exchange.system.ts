@@ -2,8 +2,8 @@
 // that a finished transfer does not hold a spare link open.
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'
-import { chunkExchangeSuite } from '../../../src/testing/chunk-exchange-suite.ts'
+import { MemoryChunks } from '../../support/ports/memory-chunks.ts'
+import { chunkExchangeSuite } from '../../support/ports/chunk-exchange-suite.ts'
 import { canNetns, createNetLab } from '../../support/netns.ts'
 
 const child = fileURLToPath(new URL('chunks-child.ts', import.meta.url))

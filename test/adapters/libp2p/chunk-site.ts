@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { createNetwork } from '../../../src/adapters/libp2p/index.ts'
 import { defaultLimits } from '../../../src/adapters/libp2p/settings.ts'
-import { secretNamed } from '../../../src/testing/network-suite.ts'
+import { secretNamed } from '../../support/ports/network-suite.ts'
 import { keysOf } from './keys.ts'
 
 const quiet = { debug: () => undefined, info: () => undefined, warn: () => undefined }

@@ -1,6 +1,6 @@
 // Runs the suite of port ChunkExchange on real hosts, all in the network namespace it was started in, and prints one JSON
 // line a case. The child of chunk-exchange.system.ts.
-import { chunkExchangeSuite } from '../../../src/testing/chunk-exchange-suite.ts'
+import { chunkExchangeSuite } from '../../support/ports/chunk-exchange-suite.ts'
 import type { RealNetwork } from './chunk-site.ts'
 import { startSite } from './chunk-site.ts'
 

@@ -1,7 +1,7 @@
 // Proves who may come in: whom a ban, a former secret and membership admit together.
 import { describe, expect, it } from 'vitest'
 import { ConnectionGater } from '../../../src/adapters/libp2p/connection-gater.ts'
-import { secretNamed } from '../../../src/testing/network-suite.ts'
+import { secretNamed } from '../../support/ports/network-suite.ts'
 import { keysOf } from './keys.ts'
 
 const secrets = (...names: readonly string[]) => names.map(secretNamed)

@@ -6,7 +6,7 @@ import { dialPeer } from '../../../src/adapters/libp2p/dial-peer.ts'
 import { startHost } from '../../../src/adapters/libp2p/host.ts'
 import { PeerBook } from '../../../src/adapters/libp2p/peer-book.ts'
 import { defaultLimits } from '../../../src/adapters/libp2p/settings.ts'
-import { secretNamed } from '../../../src/testing/network-suite.ts'
+import { secretNamed } from '../../support/ports/network-suite.ts'
 import { keysOf } from './keys.ts'
 
 const quiet = { debug: () => undefined, info: () => undefined, warn: () => undefined }

@@ -8,7 +8,7 @@ import type { NetworkInit } from '../../../src/adapters/libp2p/index.ts'
 import type { Message } from '../../../src/core/model/message.ts'
 import type { RelayAddress } from '../../../src/core/model/relay.ts'
 import type { AccessList, PeerAddress, RefusalCode } from '../../../src/core/ports.ts'
-import { secretNamed } from '../../../src/testing/network-suite.ts'
+import { secretNamed } from '../../support/ports/network-suite.ts'
 import { keysOf, relayKeyNamed } from './keys.ts'
 
 /** What a test says to a host. */

@@ -1,7 +1,7 @@
 // Proves the promises of port Network on real hosts in a network namespace.
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { networkSuite } from '../../../src/testing/network-suite.ts'
+import { networkSuite } from '../../support/ports/network-suite.ts'
 import { canNetns, createNetLab } from '../../support/netns.ts'
 
 const runner = fileURLToPath(new URL('suite-runner.ts', import.meta.url))

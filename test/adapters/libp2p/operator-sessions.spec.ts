@@ -25,7 +25,7 @@ import { newOperatorKey, signRequest } from '../../../src/components/keys.ts'
 import type { ConnectChallenge, ConnectProof, TunnelTarget } from '../../../src/core/model/connect.ts'
 import { connectClaim } from '../../../src/core/model/connect.ts'
 import type { NodeGlance } from '../../../src/core/node.ts'
-import { secretNamed } from '../../../src/testing/network-suite.ts'
+import { secretNamed } from '../../support/ports/network-suite.ts'
 import { keysOf } from './keys.ts'
 
 const logger = {

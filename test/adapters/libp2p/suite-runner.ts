@@ -1,7 +1,7 @@
 // Runs the port's suite on real hosts, all in the network namespace it was started in; prints one JSON line a
 // case. The child of network-suite.system.ts.
 import { createNetwork } from '../../../src/adapters/libp2p/index.ts'
-import { networkSuite } from '../../../src/testing/network-suite.ts'
+import { networkSuite } from '../../support/ports/network-suite.ts'
 import { keysOf } from './keys.ts'
 
 const quiet = { debug: () => undefined, info: () => undefined, warn: () => undefined }

@@ -13,7 +13,7 @@ import { openState } from '../../../src/adapters/store/open-state.ts'
 import type { BirthRecord } from '../../../src/core/identity/birth.ts'
 import { unknownBirth } from '../../../src/core/identity/birth.ts'
 import type { Write } from '../../../src/core/ports.ts'
-import { storeSuite } from '../../../src/testing/store-suite.ts'
+import { storeSuite } from '../../support/ports/store-suite.ts'
 
 let root: string
 let directory: string

@@ -4,8 +4,8 @@ import type { SpawnSyncReturns } from 'node:child_process'
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { FakeOverlayDevice } from '../../../src/testing/overlay-fake.ts'
-import { overlaySuite } from '../../../src/testing/overlay-suite.ts'
+import { FakeOverlayDevice } from '../../support/ports/overlay-fake.ts'
+import { overlaySuite } from '../../support/ports/overlay-suite.ts'
 
 const runner = fileURLToPath(new URL('suite-runner.ts', import.meta.url))
 const hostFile = fileURLToPath(new URL('overlay-host.ts', import.meta.url))

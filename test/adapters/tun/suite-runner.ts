@@ -5,7 +5,7 @@ import { createLinks } from '../../../src/adapters/netlink/links.ts'
 import { LocalPlane } from '../../../src/adapters/tun/data-plane.ts'
 import { TunOverlay } from '../../../src/adapters/tun/overlay-device.ts'
 import { realTime } from '../../../src/system/time.ts'
-import { overlaySuite } from '../../../src/testing/overlay-suite.ts'
+import { overlaySuite } from '../../support/ports/overlay-suite.ts'
 
 for (const { name, run } of overlaySuite) {
   const device = new TunOverlay(

@@ -7,7 +7,7 @@ import { ChunkFetcher } from '../../../src/agent/chunk-fetcher.ts'
 import { inRow } from '../../../src/core/node/rollout-member.ts'
 import { ahead } from '../../../src/system/ahead.ts'
 import { realTime } from '../../../src/system/time.ts'
-import { MemoryChunks } from '../../../src/testing/memory-chunks.ts'
+import { MemoryChunks } from '../../support/ports/memory-chunks.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 
 const chunkCount = 200

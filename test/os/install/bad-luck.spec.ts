@@ -1,7 +1,7 @@
 // Proves how each kind of failure ends: with which error, and that the machine still boots what it booted before.
 import { Readable } from 'node:stream'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { bootUntilSettled } from '../../../src/testing/boot-model.ts'
+import { bootUntilSettled } from '../../support/ports/boot-model.ts'
 import { partitionNames } from '../../../src/os/model/layout.ts'
 import { encodeRecords, parseRecords } from '../../../src/os/model/records.ts'
 import { MusterError } from '../../../src/errors/index.ts'

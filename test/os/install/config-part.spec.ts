@@ -8,7 +8,7 @@ import type { Hash } from '../../../src/core/model/ids.ts'
 import type { PrepareWork } from '../../../src/core/ports.ts'
 import { ConfigPart } from '../../../src/os/install/config-part.ts'
 import { encodeChunkList } from '../../../src/os/releases/chunk-list.ts'
-import { MemoryTextFile } from '../../../src/testing/memory-boot-entries.ts'
+import { MemoryTextFile } from '../../support/ports/memory-boot-entries.ts'
 
 const path = '/config/cloud-config/20_medium.yaml'
 const textOf = (command: string): string => `muster: {token_file: /a}\nruncmd: [${command}]\n`

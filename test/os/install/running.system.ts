@@ -39,7 +39,7 @@ import {
   recordUnjudged,
   runningRecords,
 } from '../../../src/os/install/running.ts'
-import { MemoryDiskTarget } from '../../../src/testing/memory-disk.ts'
+import { MemoryDiskTarget } from '../../support/ports/memory-disk.ts'
 import { mountinfo } from '../../support/mountinfo.ts'
 import { fakeImage } from './support/fake-image.ts'
 import { probedFacts } from './support/media.ts'

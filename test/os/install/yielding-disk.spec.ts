@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { yieldingDisk } from '../../../src/os/install/yielding-disk.ts'
-import { MemoryDiskTarget } from '../../../src/testing/memory-disk.ts'
+import { MemoryDiskTarget } from '../../support/ports/memory-disk.ts'
 
 it.each([
   { syncMs: 20, pauses: [] },

@@ -2,8 +2,8 @@
 // leave, and the boot model that judges them.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { bootUntilSettled, powerOn } from '../../../src/testing/boot-model.ts'
-import type { ModelDisk, ModelEntry } from '../../../src/testing/boot-model.ts'
+import { bootUntilSettled, powerOn } from '../../support/ports/boot-model.ts'
+import type { ModelDisk, ModelEntry } from '../../support/ports/boot-model.ts'
 import { concludeBoot } from '../../../src/os/model/boot-record.ts'
 import type { ImageRecords } from '../../../src/os/model/records.ts'
 import {

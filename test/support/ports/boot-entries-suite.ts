@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { BootEntries } from '../os/ports.ts'
+import type { BootEntries } from '../../../src/os/ports.ts'
 import type { PortCase } from './port-case.ts'
 
 /** Opens the boot entries under test, each time on the same directory. */

@@ -1,5 +1,5 @@
-import type { OverlayIntent, OverlayState } from '../core/overlay/intent.ts'
-import type { OverlayDevice } from '../core/ports.ts'
+import type { OverlayIntent, OverlayState } from '../../../src/core/overlay/intent.ts'
+import type { OverlayDevice } from '../../../src/core/ports.ts'
 
 /** An overlay without packets, for tests of the layers above the port. It records the intents. */
 export class FakeOverlayDevice implements OverlayDevice {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import type { Message } from '../core/model/message.ts'
-import type { AccessList, Network, NetworkEvent } from '../core/ports.ts'
+import type { Message } from '../../../src/core/model/message.ts'
+import type { AccessList, Network, NetworkEvent } from '../../../src/core/ports.ts'
 import type { PortCase } from './port-case.ts'
 
 /** Creates the networks of one case. All are on one link, where members discover each other. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import type { OverlayIntent } from '../core/overlay/intent.ts'
-import type { OverlayDevice } from '../core/ports.ts'
+import type { OverlayIntent } from '../../../src/core/overlay/intent.ts'
+import type { OverlayDevice } from '../../../src/core/ports.ts'
 
 /** The overlay device under test. */
 export interface OverlayHarness {

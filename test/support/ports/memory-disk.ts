@@ -1,5 +1,5 @@
-import { invariant } from '../core/model/invariant.ts'
-import type { DiskRegion, DiskTarget } from '../os/ports.ts'
+import { invariant } from '../../../src/core/model/invariant.ts'
+import type { DiskRegion, DiskTarget } from '../../../src/os/ports.ts'
 import { readMemoryFileSystem } from './memory-file-systems.ts'
 import type { WriteLoss, PoweredDevice } from './power.ts'
 import { Power } from './power.ts'

@@ -1,6 +1,6 @@
-import { countedDown, distrustedEntryName, parseEntryName } from '../os/model/entry-name.ts'
-import type { EntryFacts, ImagePlace } from '../os/model/slots.ts'
-import { nextEntry } from '../os/model/slots.ts'
+import { countedDown, distrustedEntryName, parseEntryName } from '../../../src/os/model/entry-name.ts'
+import type { EntryFacts, ImagePlace } from '../../../src/os/model/slots.ts'
+import { nextEntry } from '../../../src/os/model/slots.ts'
 
 // A model of firmware, systemd-boot 252 and our initrd: what a given disk boots. Tests judge power losses with it.
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { NodeId } from '../core/model/ids.ts'
-import { chunkBytesMax } from '../core/model/limits.ts'
-import type { ChunkExchange } from '../core/ports.ts'
-import { sha256 } from '../system/sha256.ts'
+import type { NodeId } from '../../../src/core/model/ids.ts'
+import { chunkBytesMax } from '../../../src/core/model/limits.ts'
+import type { ChunkExchange } from '../../../src/core/ports.ts'
+import { sha256 } from '../../../src/system/sha256.ts'
 import type { PortCase } from './port-case.ts'
 
 /** A machine of a case. */

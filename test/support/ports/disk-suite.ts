@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { DiskTarget } from '../os/ports.ts'
+import type { DiskTarget } from '../../../src/os/ports.ts'
 import type { PortCase } from './port-case.ts'
 
 /** Opens the disk under test, each time with the same content. */

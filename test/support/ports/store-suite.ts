@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Store, Write } from '../core/ports.ts'
+import type { Store, Write } from '../../../src/core/ports.ts'
 import type { PortCase } from './port-case.ts'
 
 /** Opens the store under test, each time with the same state, as after a restart of the agent. */

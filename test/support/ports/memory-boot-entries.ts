@@ -1,6 +1,6 @@
-import { concat } from '../core/model/bytes.ts'
-import { invariant } from '../core/model/invariant.ts'
-import type { BootEntries, EntryFile, TextFile } from '../os/ports.ts'
+import { concat } from '../../../src/core/model/bytes.ts'
+import { invariant } from '../../../src/core/model/invariant.ts'
+import type { BootEntries, EntryFile, TextFile } from '../../../src/os/ports.ts'
 import type { WriteLoss, PoweredDevice } from './power.ts'
 import { Power } from './power.ts'
 

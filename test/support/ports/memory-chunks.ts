@@ -1,7 +1,7 @@
 import { setTimeout as timer } from 'node:timers/promises'
-import type { Hash, NodeId } from '../core/model/ids.ts'
-import type { ChunkExchange } from '../core/ports.ts'
-import { sha256 } from '../system/sha256.ts'
+import type { Hash, NodeId } from '../../../src/core/model/ids.ts'
+import type { ChunkExchange } from '../../../src/core/ports.ts'
+import { sha256 } from '../../../src/system/sha256.ts'
 
 /** How many others a machine serves at once, and how long each keeps its place. */
 const askersMax = 2

@@ -1,4 +1,4 @@
-import type { FileSystemImages } from '../os/ports.ts'
+import type { FileSystemImages } from '../../../src/os/ports.ts'
 
 /** A file in a file system in memory. */
 export interface MemoryFile {
