@@ -26,7 +26,7 @@ import { measureAgentStart, measureCommand } from './bench/start.ts'
 import { measureReflinks } from './bench/reflinks.ts'
 import { measureUplink } from './bench/uplink.ts'
 import { measureVolumes } from './bench/volumes.ts'
-import { type Release, releasedProgram, releasedSource } from '../test/lab/support/release.ts'
+import { releasedProgram, releasedSource } from '../test/lab/support/release.ts'
 import { type Packages, provideTestTools } from '../test/support/tools.ts'
 
 /** What a site costs, and how fast it moves data. */
@@ -71,7 +71,7 @@ const measurements: Readonly<Record<string, () => Promise<readonly Figure[]> | r
   'app-apply': () => measureAppApply(runs, k3s),
   'app-transfer': () => overRuns(runs, () => measureAppTransfer(k3s)),
   start: async () => [
-    ...(await measureAgentStart(bundle, released('0.3.0'), 4 * runs)),
+    ...(await measureAgentStart(bundle, releasedProgram(), 4 * runs)),
     measureCommand(bundle, '`muster version`', 4 * runs),
   ],
   formation: () => measureFormation(runs, bundle),
@@ -102,15 +102,8 @@ for (const name of flags.only) {
   console.log(`took ${((performance.now() - startedAt) / 60_000).toFixed(1)} min`)
 }
 
-function released(release: Release): string {
-  const program = releasedProgram(release)
-  if (program === undefined)
-    throw new Error(`${release} is not in this checkout: run \`git fetch --unshallow\``)
-  return program
-}
-
 function previous(): { source: string; bundle: string } {
-  return { bundle: released('0.4.0'), source: `${releasedSource('0.4.0')}/src/cli/main.ts` }
+  return { bundle: releasedProgram(), source: `${releasedSource()}/src/cli/main.ts` }
 }
 
 function build(): void {

@@ -34,7 +34,7 @@ export function packTarball(directory: string, source: string = repository): voi
     /^(src|scripts|simulations|docs|LICENSE)$|\.(json|md)$/.test(name),
   )
   execFileSync('cp', ['-R', ...names, copy], { cwd: source })
-  symlinkSync(join(repository, 'node_modules'), join(copy, 'node_modules'))
+  symlinkSync(join(source, 'node_modules'), join(copy, 'node_modules'))
   execFileSync(process.execPath, ['scripts/build.ts', '--without-library'], { cwd: copy, stdio: 'pipe' })
   execFileSync('npm', ['pack', '--offline', '--ignore-scripts', '--pack-destination', directory], {
     cwd: copy,
