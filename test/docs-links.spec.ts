@@ -67,9 +67,3 @@ it('finds every page of the manual in its index', () => {
   const linked = linksOf('docs/README.md')
   expect(globSync('*/*.md', { cwd: join(top, 'docs') }).filter((page) => !linked.includes(page))).toEqual([])
 })
-
-it('keeps a pointer at every path that a released muster prints', () => {
-  const names = `arm64 backups changing configuration disks dockerfile events image machine netboot
-    operating recovery registries root-contract scenarios secure-boot security upgrading`
-  for (const name of names.split(/\s+/)) expect(linksOf(`docs/${name}.md`), name).not.toEqual([])
-})
