@@ -159,7 +159,7 @@ function differencesOf(stage: string, plain: Stored, other: Stored): readonly Di
   })
 }
 
-/** The differences that docs/guides/applications.md lists. */
+/** The differences that docs/reference/applications.md lists. */
 function isIntended({ place, path, from, to }: Difference, isChart: boolean): boolean {
   if (/ontainers\[\d+\]\.image$/.test(path)) {
     const full = qualified(String(from))

@@ -57,7 +57,7 @@ Durations are a whole number with a unit: \`500ms\`, \`3s\`, \`5m\`, \`1h\`.
 const kairosGuide = `
 ## Kairos' keys
 
-You can [convert](../getting-started/install.md#migrate-from-kairos) a Kairos configuration, or use it directly. \`muster config validate\` warns about keys that have no effect, and reports
+You can [convert](../guides/kairos.md) a Kairos configuration, or use it directly. \`muster config validate\` warns about keys that have no effect, and reports
 keys that you must remove as errors. If a Kairos key and a muster key control the same setting, they must agree; otherwise
 the error names both. As in Kairos, an empty string (\`role: ""\`) means unset, except where the default is dangerous.
 
@@ -82,7 +82,7 @@ const machineGuide = `
 
 The keys for the machine itself (\`users\`, \`ssh_authorized_keys\`, \`ssh_pwauth\`, \`timezone\`, \`locale\`, \`write_files\`,
 \`runcmd\`, \`stages\`, \`install\`, \`upgrade\`, \`reset\`, \`bundles\`, …) are validated just as strictly. A machine that runs a
-muster image applies the first nine; [machine.md](../guides/machine.md) explains when and how, and covers the cloud-init keys.
+muster image applies the first nine; [the reference for machines](machine.md) explains when and how, and covers the cloud-init keys.
 \`muster config validate\` does a dry run for such a machine and reports the users, files and commands that it would skip.
 The remaining keys are parsed but not implemented, and cause a warning; use \`muster upgrade\` and \`muster machine reset\` instead.
 On any other OS, the agent ignores all of these keys and warns about them.

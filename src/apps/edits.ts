@@ -4,7 +4,7 @@ import { isHook, isTest, objectOf, type Rendered, titleOf, withFields } from './
 import { containersOf } from './pod-needs.ts'
 import { type AppImage, refused } from './release.ts'
 
-// All that muster changes in what Helm has rendered. docs/guides/applications.md lists it for users.
+// All that muster changes in what Helm has rendered. docs/reference/applications.md lists it for users.
 
 export interface EditRules {
   readonly namespace: string

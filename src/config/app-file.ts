@@ -32,7 +32,7 @@ export interface ImageFile {
   readonly uncompressed?: boolean
 }
 
-/** What `muster app build` reads (docs/guides/applications.md). */
+/** What `muster app build` reads (docs/reference/applications.md). */
 export interface AppFile {
   readonly name: string
   readonly version?: string

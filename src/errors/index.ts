@@ -662,7 +662,7 @@ const catalogue = {
   },
   ERR_APP_BUILD: {
     message: 'Cannot build the release: {detail}.',
-    hint: 'docs/guides/applications.md describes app.yaml. `muster app build --dry-run` renders it without pulling images.',
+    hint: 'docs/reference/applications.md describes app.yaml. `muster app build --dry-run` renders it without pulling images.',
     exitCode: 1,
   },
   ERR_APP_HELM: {

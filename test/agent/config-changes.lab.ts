@@ -1,4 +1,4 @@
-// Proves with a real agent that the commands of docs/guides/changing.md change the configuration of a site, while k3s runs on; that
+// Proves with a real agent that the commands of docs/guides/without-a-folder.md change the configuration of a site, while k3s runs on; that
 // the agent goes back by itself from one with which it cannot start; and that it goes on where it was when it is killed.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,7 @@ import { timeFactor } from '../support/time-factor.ts'
 
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
 const [print = [], preview = [], apply = []] = commandsOfPage(
-  'docs/guides/changing.md',
+  'docs/guides/without-a-folder.md',
   'Apply a file from outside the folder',
 )
 const patience = { timeout: 180_000 * timeFactor, interval: 500 }

@@ -1,4 +1,4 @@
-// Proves with real agents that one rollout changes the configuration of a whole site, by the commands of docs/guides/changing.md.
+// Proves with real agents that one rollout changes the configuration of a whole site, by the commands of docs/guides/without-a-folder.md.
 // A configuration that breaks a machine stops there, and the machine rolls back. (test/agent/config-changes.lab.ts does the same
 // for an agent that runs without an image.)
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -18,7 +18,7 @@ import { rolloutUntil } from './support/rollout.ts'
 import { oneLab } from './support/scenarios.ts'
 
 const [print = [], preview = [], apply = []] = commandsOfPage(
-  'docs/guides/changing.md',
+  'docs/guides/without-a-folder.md',
   'Apply a file from outside the folder',
 )
 const nodes = ['h1', 'h2', 'h3']

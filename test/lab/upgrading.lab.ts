@@ -1,4 +1,4 @@
-// Proves docs/guides/upgrading.md: somebody who runs its commands, in their order, brings a site from one image to another.
+// Proves docs/guides/without-a-folder.md: somebody who runs its commands, in their order, brings a site from one image to another.
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,7 +19,7 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
  * registry: steps/channel.ts has these.
  */
 const commands = commandsOfPage(
-  'docs/guides/upgrading.md',
+  'docs/guides/without-a-folder.md',
   'Roll out an image from outside the folder',
 ).filter(
   (words) => (words[0] === 'upgrade' || words[0] === 'rollout') && !/--source|oci:/.test(words.join(' ')),

@@ -22,7 +22,7 @@ export const appCommands: readonly Command[] = [
     path: ['app', 'build'],
     usesSite: true,
     summary: 'Make one signed release of charts, manifests and their container images',
-    description: `Reads app.yaml (docs/guides/applications.md), renders its parts, and pulls their images without Docker. The release
+    description: `Reads app.yaml (docs/reference/applications.md), renders its parts, and pulls their images without Docker. The release
 also contains the Helm 4 that applies it: yours, or one that is downloaded ($MUSTER_HELM_RELEASES names a mirror).`,
     positionals: [{ name: 'PATH', optional: true }],
     flags: {

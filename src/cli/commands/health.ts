@@ -15,7 +15,7 @@ export const healthCommand: Command = {
   description: `Checks three tiers: the machine, the network and k3s. The exit code is 0 if all are healthy, and 3 if one is not yet.
 --wait waits until all have stayed healthy for a while; it exits with 1 on a timeout, or with 3 if an outage prevents a
 verdict. --bless then marks the running image as good in the boot loader, or records why it is not; an image that is
-already marked as good is not checked again. docs/guides/machine.md lists the checks of each tier.`,
+already marked as good is not checked again. docs/reference/machine.md lists the checks of each tier.`,
   flags: {
     wait: { type: 'boolean', summary: 'wait until every tier is healthy, at most for --timeout' },
     bless: { type: 'boolean', summary: 'report the result to the boot loader; needs --wait' },

@@ -192,7 +192,7 @@ function machineFiles(machines: readonly NamedFile[], notes: Notes): Record<stri
       'check',
       undefined,
       name,
-      `has what only ${path} set (${keys}). It is neither in Git nor on the ISO: give it to those machines (docs/getting-started/install.md#migrate-from-kairos)`,
+      `has what only ${path} set (${keys}). It is neither in Git nor on the ISO: give it to those machines (docs/guides/kairos.md#give-a-machine-its-own-file)`,
     )
   }
   return files

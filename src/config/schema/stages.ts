@@ -200,7 +200,7 @@ export const unsupportedStepKeys: Readonly<Record<string, string>> = {
   unpack_images: 'put container images in the OS image or in /var/lib/rancher/k3s/agent/images',
   packages: 'the image is immutable; add packages when you build it',
   package_pins: 'the image is immutable; choose package versions when you build it',
-  datasource: 'the configuration sources are fixed (see docs/guides/machine.md)',
+  datasource: 'the configuration sources are fixed (see docs/reference/machine.md)',
   systemd_firstboot: 'there is no first boot, because /etc is recreated at every boot',
 }
 

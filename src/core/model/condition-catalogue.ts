@@ -1520,7 +1520,7 @@ export const conditionCatalogue = {
   },
   VolumesAvailable: {
     meaning:
-      'Whether every [local volume](../guides/volumes.md#states) has its node and its data. Shown only if there are any; it never affects readiness.',
+      'Whether every [local volume](volumes.md#states) has its node and its data. Shown only if there are any; it never affects readiness.',
     cases: [
       { status: 'true', reasons: ['Available'], cause: 'This node knows of no volume that is stranded.' },
       {
@@ -1547,7 +1547,7 @@ export const conditionCatalogue = {
   },
   ManifestsCurrent: {
     meaning:
-      'Whether this server lets k3s apply all its [manifests](../getting-started/first-application.md#outdated-manifests). Shown on servers that run the muster OS and have manifests; it never affects readiness.',
+      'Whether this server lets k3s apply all its [manifests](../guides/manifests.md#outdated-manifests). Shown on servers that run the muster OS and have manifests; it never affects readiness.',
     cases: [
       { status: 'true', reasons: ['Current'], cause: 'No manifest is withheld.' },
       {

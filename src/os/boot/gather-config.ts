@@ -55,7 +55,7 @@ type Found = Pick<Gathered, 'sources' | 'notes' | 'leftOut'>
 const nothingFound: Found = { sources: [], notes: [], leftOut: [] }
 
 /**
- * Reads all sources of a machine's configuration (docs/guides/machine.md); later ones take precedence. If there are errors, a
+ * Reads all sources of a machine's configuration (docs/reference/machine.md); later ones take precedence. If there are errors, a
  * machine that runs from its disk uses the configuration of its last good boot. Without one, the sources with errors
  * are left out.
  */
