@@ -1,15 +1,29 @@
-// Proves that every command, flag, configuration key, API route, error code and export of a release still exists, and from 0.3.0
-// on also every field of the API and of the exported types, every metric with its labels, and every event and condition.
+// Proves that every name that the manual of 0.5.0 teaches still exists: commands and flags, configuration keys, routes, error
+// codes, exports and their fields, metrics with their labels, events and conditions. The list is `surfaceOf` that release,
+// without the commands, spellings and types that its reference lacks, with the names of one subject on one line.
 import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { surfaceOf } from './support/surface.ts'
 
-const today = new Set(await surfaceOf(fileURLToPath(new URL('..', import.meta.url))))
+/** What was removed on purpose. The changelog must say so. */
+const removals: readonly RegExp[] = []
 
-it.each(['0.2.0', '0.3.0', '0.4.0'])('keeps everything that scripts for %s can depend on', (release) => {
-  const file = new URL(`fixtures/surface-${release.replaceAll('.', '-')}.txt`, import.meta.url)
-  const released = readFileSync(file, 'utf8').trimEnd().split('\n')
-  expect(released.length).toBeGreaterThan(500)
-  expect(released.filter((line) => !today.has(line))).toEqual([])
+const taught = readFileSync(join(import.meta.dirname, 'fixtures/taught-by-0.5.0.txt'), 'utf8')
+  .trimEnd()
+  .split('\n')
+  .flatMap((line) => {
+    const [subject, names = ''] = line.split(': ')
+    return names.split(' ').map((name) => `${subject}: ${name}`)
+  })
+const today = new Set(await surfaceOf(join(import.meta.dirname, '..')))
+const missing = taught.filter((name) => !today.has(name))
+
+it('keeps what the manual of 0.5.0 teaches', () => {
+  expect(taught.length).toBeGreaterThan(4_000)
+  expect(missing.filter((name) => !removals.some((removal) => removal.test(name)))).toEqual([])
+})
+
+it('lists no removal that has not happened', () => {
+  expect(removals.filter((removal) => !missing.some((name) => removal.test(name)))).toEqual([])
 })

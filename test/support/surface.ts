@@ -7,7 +7,10 @@ import type { JsonSchema } from '../../src/config/json-schema.ts'
 import type * as Library from '../../src/index.ts'
 import { typeSurfaceOf } from './type-surface.ts'
 
-/** Commands with their flags, configuration keys, API routes, error codes, exports, types, metrics, events and conditions, sorted. */
+/**
+ * Commands with their flags, configuration keys, API routes, error codes, exports, types, metrics, events and conditions,
+ * each as `SUBJECT: NAME`. The name `.` stands for the subject itself.
+ */
 export async function surfaceOf(top: string): Promise<readonly string[]> {
   const { commands } = (await import(join(top, 'src/cli/commands.ts'))) as { commands: readonly Command[] }
   const { flagsOf } = (await import(join(top, 'src/cli/arguments.ts'))) as {
@@ -19,20 +22,22 @@ export async function surfaceOf(top: string): Promise<readonly string[]> {
   const lines = [
     ...commands.flatMap((command) =>
       [command.path, ...(command.aliases ?? [])].flatMap((path) =>
-        flagLines(flagsOf(command)).map((flag) => `command ${path.join(' ')} ${flag}`),
+        flagLines(flagsOf(command)).map((flag) => `command ${path.join(' ')}: ${flag}`),
       ),
     ),
-    ...keysOf(library.configSchema(), '').map((key) => `key ${key}`),
-    ...(read('src/api/routes.ts').match(/\/v1\/[a-z/-]*[a-z]/g) ?? []).map((path) => `route ${path}`),
-    ...Object.keys(library.errorCatalogue).map((code) => `error ${code}`),
-    ...exported.flatMap(([, names = '']) => names.match(/\w+/g) ?? []).map((name) => `export ${name}`),
-    ...typeSurfaceOf(join(top, 'src/index.ts')).map((line) => `type ${line}`),
+    ...keysOf(library.configSchema(), '').map((key) => `key ${/^\w+(\.\w+(?=\.))?/.exec(key)?.[0]}: ${key}`),
+    ...(read('src/api/routes.ts').match(/\/v1\/[a-z/-]*[a-z]/g) ?? []).map((path) => `route: ${path}`),
+    ...Object.keys(library.errorCatalogue).map((code) => `error ${code.split('_')[1]}: ${code}`),
+    ...exported.flatMap(([, names = '']) => names.match(/\w+/g) ?? []).map((name) => `export: ${name}`),
+    ...typeSurfaceOf(join(top, 'src/index.ts')).map((line) =>
+      line.replaceAll(' ', '').replace(/^(\w+)(.*)/, (_, name, rest) => `type ${name}: ${rest || '.'}`),
+    ),
     // These pages are generated from the catalogues.
     ...rowsOf(read('docs/reference/metrics.md').split('## Alerts')[0]).flatMap(([name, type, labels]) =>
-      [`(${type})`, ...namesIn(labels)].map((part) => `metric ${namesIn(name).join()} ${part}`),
+      [`(${type})`, ...namesIn(labels)].map((part) => `metric ${namesIn(name).join()}: ${part}`),
     ),
     ...rowsOf(read('docs/reference/events.md')).flatMap((cells) =>
-      ['', ...namesIn(cells[3])].map((field) => `event ${namesIn(cells[0]).join()} ${field}`.trimEnd()),
+      ['.', ...namesIn(cells[3])].map((field) => `event ${namesIn(cells[0]).join()}: ${field}`),
     ),
     ...read('docs/reference/conditions.md')
       .split('\n## ')
@@ -40,7 +45,7 @@ export async function surfaceOf(top: string): Promise<readonly string[]> {
       .flatMap((section) =>
         rowsOf(section)
           .flatMap(([, reasons]) => namesIn(reasons))
-          .map((reason) => `condition ${section.split('\n')[0]} ${reason}`),
+          .map((reason) => `condition ${section.split('\n')[0]}: ${reason}`),
       ),
   ]
   return [...new Set(lines)].toSorted()
@@ -57,7 +62,7 @@ function namesIn(cell = ''): readonly string[] {
 
 function flagLines(flags: Readonly<Record<string, Flag>>): readonly string[] {
   return Object.entries(flags).flatMap(([name, { type, short, aliases = [], choices = [] }]) => [
-    ...[name, ...aliases].map((each) => `--${each} (${type})`),
+    ...[name, ...aliases].map((each) => `--${each}${type === 'string' ? '=' : ''}`),
     ...(short === undefined ? [] : [`-${short}`]),
     ...choices.map((choice) => `--${name}=${choice}`),
   ])

@@ -1,31 +1,26 @@
-// Proves that what muster 0.1.0 stored opens whole. The files in test/fixtures/state-0-1-0 were written by that version:
-// the state of a server of a cluster that replaced a dead one, and what its installer remembers.
-import { chmodSync, cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+// Proves that what muster 0.1.0 stored opens whole: the state of a server, and what its installer remembers.
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, expect, it } from 'vitest'
-import { openState } from '../../../src/adapters/store/open-state.ts'
-import { registerCodec } from '../../../src/core/consensus/register.ts'
-import { k3sRecordCodec } from '../../../src/core/k3s/record.ts'
-import { parseReceipt } from '../../../src/os/model/receipt.ts'
-import { parseRecords } from '../../../src/os/model/records.ts'
-import { decodeTree } from '../../../src/core/model/codec.ts'
-import { levelOf } from '../../../src/core/model/level.ts'
-import { certifiedHeaderCodec, certifiedPlanCodec } from '../../../src/core/model/wire.ts'
-import { judge } from '../../../src/core/planner/judge.ts'
-import { planHash } from '../../../src/core/model/plan-hash.ts'
-import { virtualCrypto } from '../../support/virtual-cluster.ts'
+import { expect, it } from 'vitest'
+import { openState } from '../../src/adapters/store/open-state.ts'
+import { registerCodec } from '../../src/core/consensus/register.ts'
+import { k3sRecordCodec } from '../../src/core/k3s/record.ts'
+import { parseReceipt } from '../../src/os/model/receipt.ts'
+import { parseRecords } from '../../src/os/model/records.ts'
+import { decodeTree } from '../../src/core/model/codec.ts'
+import { levelOf } from '../../src/core/model/level.ts'
+import { certifiedHeaderCodec, certifiedPlanCodec } from '../../src/core/model/wire.ts'
+import { judge } from '../../src/core/planner/judge.ts'
+import { planHash } from '../../src/core/model/plan-hash.ts'
+import { virtualCrypto } from '../support/virtual-cluster.ts'
+import { copyOf } from './stored.ts'
 
-const released = new URL('../../fixtures/state-0-1-0', import.meta.url).pathname
-const directory = mkdtempSync(join(tmpdir(), 'muster-released-'))
-afterAll(() => rmSync(directory, { recursive: true }))
+const released = copyOf('0.1.0')
 
 it('opens the state of a node with its key, its votes, its k3s and every plan', async () => {
-  cpSync(released, directory, { recursive: true })
-  chmodSync(directory, 0o700)
   const birth = { machineId: 'm', productUuid: 'board', macs: ['02:00:00:00:00:01'], diskSerial: 'disk' }
   const opened = await openState({
-    directory,
+    directory: join(released, 'state'),
     birth,
     createSeed: () => {
       throw new Error('a new identity was made')
