@@ -1,5 +1,5 @@
 // Proves that every relative link in the Markdown pages leads to a file and a heading that exist, as does every page
-// that the source names, and that the index lists the whole manual.
+// that the source names, that the index lists the whole manual, and that no table loses a cell.
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -66,4 +66,15 @@ it('finds every page and heading that the source or a page names by its path', (
 it('finds every page of the manual in its index', () => {
   const linked = linksOf('docs/README.md')
   expect(globSync('*/*.md', { cwd: join(top, 'docs') }).filter((page) => !linked.includes(page))).toEqual([])
+})
+
+it('finds as many cells in each row of a table as in its head', () => {
+  const pipesOf = (row: string): number | undefined => row.match(/(?<!\\)\|/g)?.length
+  const broken = pages.flatMap((page) =>
+    (proseOf(page).match(/^(?: *\|.*\n)+/gm) ?? []).flatMap((table) => {
+      const [head = '', ...rows] = table.trimEnd().split('\n')
+      return rows.filter((row) => pipesOf(row) !== pipesOf(head)).map((row) => ({ page, row }))
+    }),
+  )
+  expect(broken).toEqual([])
 })

@@ -100,7 +100,8 @@ export function apiPage(): string {
   const known = new Set([...clientTypes, ...resources].map(({ name }) => name))
   const link = (type: string): string => {
     const name = type.match(/\w+/g)?.find((word) => known.has(word))
-    const code = `\`${type.replaceAll('readonly ', '')}\``
+    // It stands in a table, where even a pipe in backquotes would end the cell.
+    const code = `\`${type.replaceAll('readonly ', '').replaceAll('|', String.raw`\|`)}\``
     return name === undefined ? code : `[${code}](#${name.toLowerCase()})`
   }
   const sections = [
