@@ -10,7 +10,7 @@ import { bookSources } from './pages.ts'
 /** Replaces `output` with the site. It needs no server, not even to search, so it also works where the network is down. */
 export async function buildManual(output: string): Promise<void> {
   using book = scratchDirectory(join(tmpdir(), 'muster-manual-'))
-  for (const name of ['book.toml', 'manual.css'])
+  for (const name of ['book.toml', 'manual.css', 'manual.js'])
     copyFileSync(join(import.meta.dirname, name), join(book.path, name))
   for (const [name, content] of bookSources()) {
     const path = join(book.path, 'src', name)
