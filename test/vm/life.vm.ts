@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
-import { isExhaustive } from '../support/sample.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { isoOf, versionOf } from './support/images.ts'
 import { mustExec, withVms } from './support/machines.ts'
@@ -16,21 +15,22 @@ import { signingKey } from '../../src/os/image/signing.ts'
 import { testImageKey } from '../support/image-key.ts'
 
 it.skipIf(isSkipped)(
-  `one machine installs itself from the ISO${isExhaustive ? ', gets a bad image, and goes back by itself' : ''}${skipNote}`,
+  `one machine installs itself from the ISO, gets a bad image, and goes back by itself${skipNote}`,
   async () => {
     await withVms({ name: 'life', nodes: 1, iso: isoOf('a') }, async (lab) => {
       const first = await becomesGood(lab, 'm1', 'a', 2)
       expect(first.rejected).toEqual([])
       const nodeId = (await mustExec(lab, 'm1', ['cat', '/etc/machine-id'])).trim()
       await pausesAndShows(lab, 'm1')
+      expect(await mustExec(lab, 'm1', ['stat', '--file-system', '--format=%T', '/persist'])).toBe('xfs\n')
+      const reflink = 'cd /var/lib/rancher; echo text >a; cp --reflink=always a b; rm a b'
+      await mustExec(lab, 'm1', ['sh', '-ec', reflink])
       // Image A is made from a base, whose publisher the machine must not trust.
       const keys = await mustExec(lab, 'm1', ['sh', '-c', 'cat /usr/lib/muster/image-keys/*'])
       expect(keys).toBe(signingKey(testImageKey(), false).publicPem)
       const randomisation = await mustExec(lab, 'm1', ['cat', '/proc/sys/kernel/randomize_va_space'])
       expect(randomisation).toBe(lab.state.settings.accelerator === 'tcg' ? '0\n' : '2\n')
 
-      // Each boot takes minutes, so CI ends here: `npm run test:long` has the rest.
-      if (!isExhaustive) return
       await upgradeAndRestart(lab, 'a', 'b')
       const { slots } = await becomesGood(lab, 'm1', 'b', 3)
       const versions = slots.flatMap(({ good, version }) => (good ? version : []))
@@ -46,7 +46,7 @@ it.skipIf(isSkipped)(
       await endedPodInOrder(lab, 'm1')
       expect(lab.console('m1').match(/Kernel panic - not syncing/g)).toHaveLength(3)
       expect(third.rejected.map(({ version }) => version)).toEqual([versionOf('panics')])
-      const table = await mustExec(lab, 'm1', ['muster', 'slots'])
+      const table = await mustExec(lab, 'm1', ['muster', 'machine', 'slots'])
       process.stdout.write(table)
       expect(table).toContain(versionOf('panics'))
 

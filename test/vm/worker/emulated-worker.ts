@@ -1,28 +1,18 @@
-import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { afterAll, expect } from 'vitest'
-import { address4Of, gateway } from '../../../src/lab/addresses.ts'
 import { startInBackground } from '../../../src/lab/background.ts'
 import { clearLab } from '../../../src/lab/down.ts'
-import { provideK3s } from '../../../src/lab/host-programs.ts'
 import { switchOf } from '../../../src/lab/hosts.ts'
 import { enterBatch } from '../../../src/lab/namespaces.ts'
-import { addUpstream } from '../../../src/lab/os/layer.ts'
 import { labHome } from '../../../src/lab/state.ts'
 import type { VmLab } from '../../../src/lab/vm/vm-lab.ts'
 import { checkRows, committedRows, whileWriting } from '../../lab/whole/ledger.ts'
 import { Owner } from '../../lab/whole/owner.ts'
 import { reapAfterThisProcess } from '../../support/reaper.ts'
-import { cableTo } from './lan-laptop.ts'
-import { mustExec, vmUntil, withVms } from './machines.ts'
+import { cableTo } from '../support/lan-laptop.ts'
+import { mustExec, vmUntil, withVms } from '../support/machines.ts'
 
 // An emulated machine installs from the ISO, and joins a rehearsal's server as a worker. Emulated, a server is too slow.
-
-/** An entry of `write_files` that gives the emulated machine an address of the rehearsal's network. */
-export const networkFile = {
-  path: '/etc/systemd/network/10-emulated.network',
-  content: `[Match]\nDriver=virtio_net\n[Network]\nAddress=${address4Of(100)}/24\nGateway=${gateway.address4}\n`,
-}
 
 /** The home directory and the rehearsal are removed after the file's tests. */
 export function patientOwner(name: string): Owner {
@@ -36,14 +26,7 @@ export function patientOwner(name: string): Owner {
   return owner
 }
 
-/** Writes `tree`, which gives an image upstream Kubernetes. */
-export async function writeKubernetesTree({ home }: Owner): Promise<void> {
-  const k3s = await provideK3s({ pods: true }, console.log)
-  assert.ok(k3s.kind === 'pods')
-  await addUpstream(join(home, 'tree'), k3s.command, k3s.kubernetes)
-}
-
-interface Worker {
+export interface Worker {
   readonly vms: VmLab
   readonly onWorker: (script: string) => Promise<string>
   /** The client writes during the work. Then the worker must run this image, and have every row. */
