@@ -1,6 +1,8 @@
 // Proves that `muster image test` of the installed package passes on three roots, and names the step at which a bad image fails.
+// A root from the manual's Dockerfile becomes a running site.
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { Owner } from '../lab/whole/owner.ts'
+import { checkDockerfile } from './any-linux/dockerfile.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { alteredRoot, testingRoot } from './support/roots.ts'
 
@@ -10,7 +12,7 @@ afterAll(() => owner.remove())
 
 async function tested(name: string, flags: string): Promise<string> {
   const built = await owner.run(
-    `muster image build ${flags} --k3s none --key publisher.key --out ${name} 2>&1`,
+    `muster image build ${flags} --k3s none --signing-key publisher.key --out ${name} 2>&1`,
   )
   const said = await owner.run(
     `muster image test --iso ${name}/muster.iso --name ${name} 2>&1 || echo "exit $?"`,
@@ -46,3 +48,5 @@ it.skipIf(isSkipped)(`an image that cannot boot fails its first step, with the l
   )
   expect(await owner.run('cat broken/image-test.log')).toContain('initrd started')
 })
+
+it.skipIf(isSkipped)(`a Dockerfile becomes a running site${skipNote}`, () => checkDockerfile())

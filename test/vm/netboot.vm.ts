@@ -8,6 +8,7 @@ import { machineMac } from '../../src/lab/vm/addresses.ts'
 import { updateVmState } from '../../src/lab/vm/state.ts'
 import { addMachine } from '../../src/lab/vm/up.ts'
 import { sha256 } from '../../src/system/sha256.ts'
+import { checkRootWithZstd } from './netboot/zstd.ts'
 import { watchConsole } from './support/console.ts'
 import { isoOf } from './support/images.ts'
 import { installFromHere } from './support/installed-lab.ts'
@@ -21,7 +22,7 @@ describe.skipIf(isSkipped)(`network boot from a node${skipNote}`, () => {
       lab,
       machine,
       `umask 077; echo '${readFileSync(join(lab.state.directory, 'operator.key'), 'utf8').trim()}' >/run/operator.key
-muster ${command} --key /run/operator.key`,
+muster ${command} --operator-key /run/operator.key`,
     )
   const powerOn = async (machine: string, netboot?: 'PXE' | 'HTTP') => {
     if (!lab.machines.some(({ name }) => name === machine)) await addMachine(lab.name, false)
@@ -119,3 +120,5 @@ muster ${command} --key /run/operator.key`,
     expect(log).not.toContain('the applications were not')
   })
 })
+
+it.skipIf(isSkipped)(`a root with modules in zstd boots by PXE${skipNote}`, () => checkRootWithZstd())

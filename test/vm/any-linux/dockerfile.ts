@@ -1,28 +1,23 @@
 // Executes docs/guides/dockerfile.md: buildah builds a root with a package and a service, an ordinary user makes it an image and pushes
-// it to a real registry, and an emulated machine installs it from there, is upgraded to the next tag, and rolls back.
-import { execFile, spawnSync } from 'node:child_process'
+// it to a real registry, and an emulated machine installs it from there. worker.vm.ts upgrades from a registry.
+import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { expect, it } from 'vitest'
+import { expect } from 'vitest'
 import { parseDocument } from 'yaml'
-import { forwardedAddress } from '../../src/lab/vm/qemu.ts'
-import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
-import { startRegistry, type TestRegistry } from '../support/registry.ts'
-import { timeFactor } from '../support/time-factor.ts'
-import { provideCosign, provideSpdxTools } from '../support/tools.ts'
-import { buildahEnvironment, provideDebian, stepsOfPage } from './support/containers.ts'
-import { patientSsh, reached, vmUntil, withVms } from './support/machines.ts'
-import { isSkipped, skipNote } from './support/obstacle.ts'
-import { readSlots, runningVersion } from './support/slots.ts'
-import { freePort } from '../../src/lab/vm/free-port.ts'
+import { forwardedAddress } from '../../../src/lab/vm/qemu.ts'
+import type { VmLab } from '../../../src/lab/vm/vm-lab.ts'
+import { startRegistry, type TestRegistry } from '../../support/registry.ts'
+import { provideCosign, provideSpdxTools } from '../../support/tools.ts'
+import { buildahEnvironment, provideDebian, stepsOfPage } from '../support/containers.ts'
+import { patientSsh, reached, vmUntil, withVms } from '../support/machines.ts'
+import { readSlots, runningVersion } from '../support/slots.ts'
+import { freePort } from '../../../src/lab/vm/free-port.ts'
 
-const top = fileURLToPath(new URL('../..', import.meta.url))
-const tools = ['buildah', 'docker-registry', 'skopeo', 'socat']
-const lacking = tools.filter((tool) => spawnSync('which', [tool]).status !== 0)
-const needs = lacking.length === 0 ? '' : ` (SKIPPED: needs ${lacking.join(', ')})`
+const top = fileURLToPath(new URL('../../..', import.meta.url))
 const steps = stepsOfPage('guides/dockerfile.md')
 
 /** What the test changes on the page: one machine, the k3s double and its packages, and no firmware. */
@@ -33,19 +28,16 @@ const changes = [
   ['github:NAME', 'login.pub'],
 ] as const
 
-it.skipIf(isSkipped || lacking.length > 0)(
-  `a Dockerfile becomes a running site${skipNote}${needs}`,
-  async () => {
-    provideDebian()
-    await using registry = await startRegistry({ seenAs: forwardedAddress })
-    const directory = mkdtempSync(join(tmpdir(), 'muster-dockerfile-'))
-    try {
-      const sshPort = await freePort()
-      const shell = await prepareShell(directory, registry, sshPort)
-      const step = (...names: string[]): Promise<string> => shell(names.map(textOf).join(''))
-      const functions = textOf('release').replace(/^release 1\.0\.0\n/m, '')
-      await step('default-root', 'dockerfile', 'key', 'release', 'configure')
-      await shell(`openssl pkey -in image.key -pubout -out image.pub
+export async function checkDockerfile(): Promise<void> {
+  provideDebian()
+  await using registry = await startRegistry({ seenAs: forwardedAddress })
+  const directory = mkdtempSync(join(tmpdir(), 'muster-dockerfile-'))
+  try {
+    const sshPort = await freePort()
+    const shell = await prepareShell(directory, registry, sshPort)
+    const step = (...names: string[]): Promise<string> => shell(names.map(textOf).join(''))
+    await step('default-root', 'dockerfile', 'key', 'release', 'configure')
+    await shell(`openssl pkey -in image.key -pubout -out image.pub
 verify() { SSL_CERT_FILE=${registry.certificateFile} HOME=$PWD cosign verify --key "$1" --insecure-ignore-tlog "$REPOSITORY:1.0.0"; }
 verify image.pub
 openssl genpkey -algorithm ed25519 | openssl pkey -pubout -out other.pub
@@ -54,51 +46,35 @@ skopeo copy --quiet --authfile docker/config.json --src-cert-dir "docker/certs.d
 mv "$(grep -l '"spdxVersion"' $(find pulled -type f -size -8M))" pulled.spdx.json
 grep -q 'pkg:deb/debian/socat@' pulled.spdx.json
 pyspdxtools -i pulled.spdx.json`)
-      addRegistry(join(directory, 'site.yaml'), registry)
-      await step('iso')
+    addRegistry(join(directory, 'site.yaml'), registry)
+    await step('iso')
 
-      const config = readFileSync(join(directory, 'site.yaml'), 'utf8')
-      await withVms(
-        {
-          name: 'dockerfile',
-          nodes: 1,
-          iso: join(directory, 'site.iso'),
-          config,
-          memoryMiB: 1_536,
-          start: false,
-        },
-        async (lab) => {
-          const pulled = (): number =>
-            registry.requests().reduce((sum, { method, bytes }) => sum + (method === 'GET' ? bytes : 0), 0)
-          const before = pulled()
-          await lab.start('m1', {
-            hostPorts: { forwarded: Number(registry.host.split(':')[1]), ssh: sshPort },
-          })
-          await runs(lab, '1.0.0', 2)
-          const installed = pulled() - before
-          expect(installed).toBeGreaterThan(100e6)
-          expect(await step('verify')).toContain('hello from 1.0.0')
-
-          expect(await shell(`${functions}${textOf('next-release')}`)).toMatch(/\bjq\b/)
-          await step('upgrade')
-          await runs(lab, '1.1.0', 3)
-          process.stdout.write(
-            `pulled ${installed} bytes to install, ${pulled() - before - installed} to upgrade\n`,
-          )
-          expect(await step('verify')).toContain('hello from 1.1.0')
-
-          // The reboot may end the connection first.
-          await shell(`${textOf('rollback').trimEnd()} || [ $? = 255 ]`)
-          await runs(lab, '1.0.0', 4)
-          expect(await step('verify')).toContain('hello from 1.0.0')
-        },
-      )
-    } finally {
-      rmSync(directory, { recursive: true, force: true })
-    }
-  },
-  3_600_000 * timeFactor,
-)
+    const config = readFileSync(join(directory, 'site.yaml'), 'utf8')
+    await withVms(
+      {
+        name: 'dockerfile',
+        nodes: 1,
+        iso: join(directory, 'site.iso'),
+        config,
+        memoryMiB: 1_536,
+        start: false,
+      },
+      async (lab) => {
+        const pulled = (): number =>
+          registry.requests().reduce((sum, { method, bytes }) => sum + (method === 'GET' ? bytes : 0), 0)
+        const before = pulled()
+        await lab.start('m1', {
+          hostPorts: { forwarded: Number(registry.host.split(':')[1]), ssh: sshPort },
+        })
+        await runs(lab, '1.0.0', 2)
+        expect(pulled() - before).toBeGreaterThan(100e6)
+        expect(await step('verify')).toContain('hello from 1.0.0')
+      },
+    )
+  } finally {
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
 
 function textOf(step: string): string {
   const text = steps.get(step)

@@ -2,21 +2,20 @@
 import { execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { expect, it } from 'vitest'
-import { scratchDirectory } from '../../src/system/disposable.ts'
-import { testImageKey } from '../support/image-key.ts'
-import { createNetLab } from '../support/netns.ts'
-import { watchConsole } from './support/console.ts'
-import { plugIn } from './support/lan-laptop.ts'
-import { patienceMs, withVms } from './support/machines.ts'
-import { isSkipped, skipNote } from './support/obstacle.ts'
-import { alteredRoot } from './support/roots.ts'
+import { expect } from 'vitest'
+import { scratchDirectory } from '../../../src/system/disposable.ts'
+import { testImageKey } from '../../support/image-key.ts'
+import { createNetLab } from '../../support/netns.ts'
+import { watchConsole } from '../support/console.ts'
+import { plugIn } from '../support/lan-laptop.ts'
+import { patienceMs, withVms } from '../support/machines.ts'
+import { alteredRoot } from '../support/roots.ts'
 
 const main = resolve('src/cli/main.ts')
 
-it.skipIf(isSkipped)(`a root with modules in zstd boots by PXE${skipNote}`, async () => {
+export async function checkRootWithZstd(): Promise<void> {
   using out = scratchDirectory(join(tmpdir(), 'muster-zstd-'))
-  const flags = ['--from', `tar:${await alteredRoot()}`, '--key', testImageKey(), '--out', out.path]
+  const flags = ['--from', `tar:${await alteredRoot()}`, '--signing-key', testImageKey(), '--out', out.path]
   execFileSync(process.execPath, [main, 'image', 'build', '--k3s', 'none', ...flags])
   const files = execFileSync('unsquashfs', ['-l', join(out.path, 'image/root.img'), 'usr/lib/modules'])
   expect(files.includes('/virtio_net.ko.zst')).toBe(true)
@@ -36,4 +35,4 @@ it.skipIf(isSkipped)(`a root with modules in zstd boots by PXE${skipNote}`, asyn
     const log = await shows(/handing over to the image|this boot has failed|PXE-E/, 400)
     expect(log).toMatch(/downloading the image[^]*handing over to the image/)
   })
-})
+}
