@@ -32,7 +32,7 @@ it.skipIf(isSkipped)(`two clones of a template form a cluster${skipNote}`, async
       const flags = [
         '--base',
         base,
-        '--key',
+        '--signing-key',
         testImageKey(),
         '--config',
         '-',

@@ -72,7 +72,7 @@ describe.skipIf(isSkipped)(`data disks${skipNote}`, () => {
     // The upgrade has brought all that a network boot needs.
     const key = readFileSync(fileOf(lab, 'operator.key'), 'utf8').trim()
     expect(
-      await run(`echo '${key}' >/run/key; muster netboot open --machines 1 --for 1s --key /run/key`),
+      await run(`echo '${key}' >/run/key; muster netboot open --machines 1 --for 1s --operator-key /run/key`),
     ).toContain(`version ${versionOf('b')}`)
   })
 
@@ -106,7 +106,7 @@ describe.skipIf(isSkipped)(`data disks${skipNote}`, () => {
   })
 
   it('are named by a reset, which deletes the volumes and keeps the rest', async () => {
-    const said = await run('systemctl stop muster; muster reset --level data --force; sync')
+    const said = await run('systemctl stop muster; muster machine reset --level data --force; sync')
     expect(said).toMatch(/"volumes".*: all data is deleted\n.*"archive".*: not touched/)
     await (
       await powerOn(lab, 'large', 'small')
@@ -157,7 +157,7 @@ mkdir /run/copy; mount -t xfs -o ro,norecovery,nouuid /dev/mapper/copy /run/copy
       await powerOn(lab, 'large')
     )(/"volumes": \S+ is mounted/)
     expect(
-      await run(`systemctl stop muster; cat ${volumes}/text; muster reset --level erase --force`),
+      await run(`systemctl stop muster; cat ${volumes}/text; muster machine reset --level erase --force`),
     ).toMatch(new RegExp(`${planted}[^]*"volumes".*: erased`))
     await (
       await powerOn(lab, 'large')

@@ -78,13 +78,14 @@ describe.skipIf(isSkipped)(`a site with two architectures${skipNote}`, () => {
     const key = join(lab.state.directory, 'operator.key')
     const upgrade = (...variants: VariantName[]): Ran =>
       muster(
+        'rollout',
+        'start',
         '--host',
         'admin@127.0.0.1',
-        'upgrade',
-        '--key',
+        '--operator-key',
         key,
         '--no-wait',
-        ...variants.flatMap((each) => ['--site', imageOf(each)]),
+        ...variants.flatMap((each) => ['--image', imageOf(each)]),
       )
     expect(upgrade('b').stderr).toContain('ERR_SITE_ARCHITECTURE')
     expect(upgrade('b', 'arm-b')).toMatchObject({ status: 0 })

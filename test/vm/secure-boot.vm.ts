@@ -61,7 +61,7 @@ describe.skipIf(isSkipped)(`a machine with Secure Boot and a TPM${skipNote}`, ()
     expect(await shell('muster machine status')).toMatch(
       /secure boot on\ntpm +2\.0\nencryption +LUKS2, unlocked by the TPM/,
     )
-    expect(await shell('muster status --site -o wide')).toContain('Secure Boot on, TPM 2.0, encrypted')
+    expect(await shell('muster status --all -o wide')).toContain('Secure Boot on, TPM 2.0, encrypted')
     expect(await shell('muster get conditions')).toMatch(/DiskEncrypted +true +Sealed/i)
     expect(await shell('grep -ao "Microsoft [A-Za-z ]*UEFI CA 20.." /sys/firmware/efi/efivars/db-*')).toMatch(
       /ROM/,
@@ -80,7 +80,7 @@ describe.skipIf(isSkipped)(`a machine with Secure Boot and a TPM${skipNote}`, ()
       mustExec(lab, second, ['sh', '-c', isKeptThere]).catch(() => undefined),
     )
     await lab.pause('m1')
-    const script = `umask 077; cat >/run/operator.key; muster recovery-key ${host} --key /run/operator.key`
+    const script = `umask 077; cat >/run/operator.key; muster recovery-key ${host} --operator-key /run/operator.key`
     const input = readFileSync(inLab('operator.key'), 'utf8')
     const asked = await vmExec(lab, second, ['sh', '-ec', script], { input })
     await lab.resume('m1')
@@ -102,7 +102,7 @@ systemctl restart muster`)
     expect(await shell(rescue)).toContain('root account is locked')
     const input = readFileSync(inLab('operator.key'), 'utf8')
     const script = `umask 077; cat >/run/operator.key
-muster recovery-key $(hostname) --key /run/operator.key | tr -d '\\n' >/run/recovery; rm /run/operator.key
+muster recovery-key $(hostname) --operator-key /run/operator.key | tr -d '\\n' >/run/recovery; rm /run/operator.key
 fsfreeze --freeze /persist; fsfreeze --unfreeze /persist
 cryptsetup open --readonly --key-file /run/recovery $(losetup -rf --show /dev/vda6) copy
 mkdir /run/copy; mount -t xfs -o ro,norecovery,nouuid /dev/mapper/copy /run/copy
@@ -185,7 +185,7 @@ cat /run/copy/opt/local-path-provisioner/text; umount /run/copy; cryptsetup clos
     const screen = await reboot(/Recovery key:/)
     expect(screen).toContain('locked: the keys or revocations of Secure Boot have changed (PCR 7)')
     const code = /Code for the operator key \w{12}:\n(.*\n.*)/.exec(screen)![1]!
-    const key = muster('recovery-key', '--code', code, '--key', inLab('operator.key')).trim()
+    const key = muster('recovery-key', '--code', code, '--operator-key', inLab('operator.key')).trim()
     await lab.type('m1', key)
     const said = await watch(isGood)
     expect(said).toContain('the disk is sealed to the TPM again')
@@ -236,7 +236,7 @@ cat /run/copy/opt/local-path-provisioner/text; umount /run/copy; cryptsetup clos
 
   it('is erased by destroying its keys', async () => {
     await switchOn()
-    await shell('muster reset --level erase --force --timeout 1s')
+    await shell('muster machine reset --level erase --force --timeout 1s')
     const said = await reboot(/is erased; powering off/)
     const times = [...said.matchAll(/\[ *([\d.]+)\] muster: (?:erasing|.* is erased)/g)].map((found) =>
       Number(found[1]),

@@ -4,7 +4,7 @@ import type { VmLab } from '../../../src/lab/vm/vm-lab.ts'
 import { isoOf, type VariantName, versionOf } from './images.ts'
 import { mustExec, vmExec, vmUntil } from './machines.ts'
 
-/** What `muster slots` prints on a machine. */
+/** What `muster machine slots` prints on a machine. */
 export interface SlotsAnswer {
   readonly slots: readonly SlotStatus[]
   readonly rejected: readonly {
@@ -18,7 +18,7 @@ export interface SlotsAnswer {
 const verdictMark = /muster health: this (?:boot is|image is known to be) good/
 
 export async function readSlots(lab: VmLab, machine: string): Promise<SlotsAnswer> {
-  return JSON.parse(await mustExec(lab, machine, ['muster', 'slots', '-o', 'json'])) as SlotsAnswer
+  return JSON.parse(await mustExec(lab, machine, ['muster', 'machine', 'slots', '-o', 'json'])) as SlotsAnswer
 }
 
 /** Version of the image that a machine runs. */
