@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { timeFactor } from '../support/time-factor.ts'
+import { checkOlderDisk } from './power/older-disk.ts'
 import { NbdServer } from './support/nbd.ts'
 import { readConsole, viewConsole } from '../../src/lab/vm/stage.ts'
 import { VolatileDisk } from './support/volatile-disk.ts'
@@ -59,6 +60,11 @@ it.skipIf(isSkipped)(
     }
   },
   3_600_000 * timeFactor,
+)
+
+it.skipIf(isSkipped)(
+  `a disk that muster 0.2.0 has installed gets a new boot loader, whenever the power fails${skipNote}`,
+  () => checkOlderDisk(),
 )
 
 /** Cuts the power at two moments of the installation, and lets it begin anew each time. */

@@ -1,63 +1,60 @@
-// Proves that a machine whose slots have decayed years after its image was found good boots its recovery system by
-// itself, admits the same users as before, and can be repaired from there.
-import { closeSync, openSync, readSync, writeSync } from 'node:fs'
-import { expect, it } from 'vitest'
-import { decodeGpt, primaryTable } from '../../src/os/model/gpt.ts'
-import { partitionNames } from '../../src/os/model/layout.ts'
-import type { VmLab } from '../../src/lab/vm/vm-lab.ts'
+// Proves how one machine is restored, repaired, upgraded without a network, and given away. Each scenario has a file in
+// recovery/, and can run alone:
+//
+//   npm run test:vm -- recovery.vm.ts -t stick
+import { describe, it } from 'vitest'
 import { timeFactor } from '../support/time-factor.ts'
-import { mustExec, vmUntil, withVms } from './support/machines.ts'
+import { badImages, checkBadImage } from './recovery/bad-image.ts'
+import { checkErase } from './recovery/erase.ts'
+import { InstalledMachine } from './recovery/installed-machine.ts'
+import { checkMediumLeft } from './recovery/media-left.ts'
+import { checkRestore } from './recovery/restore.ts'
+import { checkRecovery } from './recovery/rotten-slots.ts'
+import { checkSiteFolder } from './recovery/site-folder.ts'
+import { checkStick } from './recovery/stick.ts'
+import { isoOf } from './support/images.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
-import { prepareDisk } from './support/prepared-disk.ts'
-import { becomesGood, restart, upgrade } from './support/slots.ts'
+import { steppedLab } from './support/stepped-lab.ts'
 
-it.skipIf(isSkipped)(
-  `a machine whose slots have rotted starts its recovery, and is mended from there${skipNote}`,
-  async () => {
-    await withVms({ name: 'recovery', nodes: 1, iso: '', start: false }, async (lab) => {
-      await prepareDisk(lab.paths('m1').disk, 'a')
-      await lab.start('m1')
-      await becomesGood(lab, 'm1', 'a', 1)
-      const machineId = (await mustExec(lab, 'm1', ['cat', '/etc/machine-id'])).trim()
-      await lab.cut('m1')
-      rot(lab, 'm1')
-      await lab.start('m1')
+describe.skipIf(isSkipped)(`an installed machine${skipNote}`, () => {
+  const lab = steppedLab('recovery', () => ({ nodes: 1, iso: isoOf('a'), hasUsb: true }))
+  const machine = new InstalledMachine(lab)
 
-      const mode = await vmUntil(lab, 'the recovery runs', 240, () =>
-        mustExec(lab, 'm1', ['cat', '/run/muster/boot.json']).catch(() => undefined),
-      )
-      expect(JSON.parse(mode)).toMatchObject({ mode: 'recovery', partition: 'muster-recovery' })
-      expect(lab.console('m1')).toContain('was marked good but failed: it gets one more try')
-      expect((await mustExec(lab, 'm1', ['cat', '/etc/machine-id'])).trim()).toBe(machineId)
-      // The configuration of the machine itself.
-      expect(await mustExec(lab, 'm1', ['ls', '/etc/muster'])).toContain('40_')
+  it('restores a backup with new keys', async () => {
+    await machine.switchOn()
+    await checkRestore(lab)
+  })
 
-      expect(await upgrade(lab, 'm1', 'b')).toMatchObject({ code: 0 })
-      await restart(lab, 'm1')
-      // Image A, two starts that fail, the recovery, image B.
-      await becomesGood(lab, 'm1', 'b', 5)
-      expect((await mustExec(lab, 'm1', ['cat', '/etc/machine-id'])).trim()).toBe(machineId)
-    })
-  },
-  3_600_000 * timeFactor,
-)
+  // Any running machine will do, so it takes that of the restore.
+  it('has an empty disk when it is given away', async () => {
+    await machine.switchOn()
+    await checkErase(lab)
+  })
 
-/** Overwrites the first block of slot A: the kernel does not verify it any more. Slot B is empty. */
-function rot(lab: VmLab, machine: string): void {
-  const geometry = { sizeBytes: lab.state.settings.diskBytes, sectorBytes: 512 }
-  const disk = openSync(lab.paths(machine).disk, 'r+')
-  try {
-    const at = ({ offset, bytes }: { offset: number; bytes: number }): Buffer => {
-      const found = Buffer.alloc(bytes)
-      readSync(disk, found, 0, bytes, offset)
-      return found
-    }
-    const { header, entries } = primaryTable(geometry)
-    const table = decodeGpt(at(header), at(entries), 1)
-    const slot = table?.partitions.find(({ name }) => name === partitionNames.slotA)
-    if (slot === undefined) throw new Error('there is no slot a')
-    writeSync(disk, Buffer.alloc(4_096, 0x5a), 0, 4_096, slot.firstLba * geometry.sectorBytes)
-  } finally {
-    closeSync(disk)
-  }
-}
+  it('takes a stick', async () => {
+    await machine.reset()
+    await machine.switchOn()
+    await checkStick(lab)
+  })
+
+  it('starts its recovery when its slots have rotted, and is mended from there', async () => {
+    await machine.reset()
+    await checkRecovery(lab, machine.machineId)
+  })
+})
+
+// These cannot begin with that disk: a bad image is staged before the first boot, and the others depend on the ISO that
+// has installed the machine.
+describe.skipIf(isSkipped)(`a new machine${skipNote}`, () => {
+  it.each(badImages)('tries an image $what three times, and is back on the good one', (image) =>
+    checkBadImage(image),
+  )
+
+  it('gets its partition table mended by a medium that was left in it', () => checkMediumLeft())
+
+  it(
+    'is installed and upgraded from one base, and learns a new image key',
+    () => checkSiteFolder(),
+    7_200_000 * timeFactor,
+  )
+})

@@ -57,7 +57,6 @@ ExecStart=/bin/sh -c 'until [ -S /run/muster/agent.sock ]; do sleep 2; done; exe
 const variants = {
   /** Made from a base image. */
   a: { version: '1.0.0', tree: {}, more: ['--as-base'] },
-  'b-from-base': { version: '1.1.0', tree: {}, more: ['--as-base'] },
   b: { version: '1.1.0', tree: {} },
   /** The first program exits at once, so the kernel panics. */
   panics: { version: '1.2.1', tree: { 'usr/lib/systemd/systemd': script('exit 1') } },
@@ -74,8 +73,6 @@ const variants = {
       ...impatient,
     },
   },
-  /** k3s exits at once. */
-  'no-k3s': { version: '1.2.4', tree: { 'usr/local/bin/k3s': script('exit 1'), ...impatient } },
   'arm-a': { version: '1.0.0', tree: {}, more: ['--board', 'rpi4'] },
   'arm-b': { version: '1.1.0', tree: {}, more: ['--arch', 'arm64'] },
   'arm-panics': {
@@ -183,7 +180,7 @@ function buildIso(name: VariantName): string {
       scratch,
       ...(keys === undefined ? [] : ['--secure-boot', keysOf(keys)]),
       ...more,
-      ...['--key', more.includes('--as-base') ? publisherKey() : testImageKey()],
+      ...['--signing-key', more.includes('--as-base') ? publisherKey() : testImageKey()],
       '--out',
       output,
     ]
@@ -217,7 +214,7 @@ function publisherKey(): string {
 
 /** Makes the ISO of the base image in a directory, and unpacks its image beside it. */
 function finishBase(directory: string): void {
-  const flags = ['--base', 'muster.base', '--key', testImageKey(), '--config', '-', '--out', '.']
+  const flags = ['--base', 'muster.base', '--signing-key', testImageKey(), '--config', '-', '--out', '.']
   const options = { cwd: directory, input: '#cloud-config\nhostname: muster\n', stdio: 'pipe' } as const
   execFileSync(process.execPath, [join(top, 'src/cli/main.ts'), 'iso', ...flags], options)
   const media = openMedia(join(directory, 'muster.iso'))

@@ -39,8 +39,6 @@ export async function plugIn(host: NetHost, lab: VmLab): Promise<void> {
 
 /** An ordinary user's computer, which reaches nothing but the emulated machines. */
 export class LanLaptop {
-  /** All that its commands have printed. */
-  screen = ''
   readonly #host: NetHost
   readonly #home: string
 
@@ -68,10 +66,7 @@ export class LanLaptop {
     child.stdin.end()
     child.stdout.on('data', (text) => (stdout += String(text)))
     for (const stream of [child.stdout, child.stderr])
-      stream.on('data', (text: Buffer) => {
-        this.screen += String(text)
-        process.stdout.write(text)
-      })
+      stream.on('data', (text: Buffer) => process.stdout.write(text))
     await once(child, 'close')
     if (child.exitCode !== 0) throw new Error(`${script}: exit ${child.exitCode}`)
     return stdout

@@ -81,14 +81,6 @@ export async function vmStatuses(lab: VmLab): Promise<Said> {
   )
 }
 
-/** The same, once every machine has answered. */
-export function allStatuses(lab: VmLab): Promise<Said> {
-  return vmUntil(lab, 'every agent answers', 120, async () => {
-    const said = await vmStatuses(lab)
-    return said.size === lab.machines.length ? said : undefined
-  })
-}
-
 /** Runs a command with time-outs that suit this machine's speed. */
 export function vmExec(
   lab: VmLab,

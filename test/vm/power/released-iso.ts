@@ -10,13 +10,11 @@ const treeOfDouble = fileURLToPath(
 )
 
 /**
- * An ISO of a release, signed with the key of today's images. Its k3s is today's double, which cannot read the data of
- * the older double. Undefined if the history of this checkout does not reach back so far. The first call builds it, with a
+ * An ISO of a release, signed with the key of today's images. Its k3s is today's double. The first call builds it, with a
  * Debian root of its own.
  */
-export function releasedIso(release: Release = '0.1.0'): string | undefined {
+export function releasedIso(release: Release): string {
   const source = releasedSource(release)
-  if (source === undefined) return undefined
   const output = join(dirname(source), 'image')
   const iso = join(output, 'muster.iso')
   if (existsSync(iso)) return iso
