@@ -1,5 +1,5 @@
 // Proves which copy of the boot loader is replaced in which boot, with a directory as the machine.
-// test/vm/from-debian-12.vm.ts cuts the power after every write on a real FAT.
+// test/vm/power/older-disk.ts cuts the power after every write on a real FAT.
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'

@@ -1,4 +1,4 @@
-// Proves push and pull against Debian's docker-registry with TLS and a password. test/vm/dockerfile.vm.ts has cosign.
+// Proves push and pull against Debian's docker-registry with TLS and a password. test/vm/any-linux.vm.ts has cosign.
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
