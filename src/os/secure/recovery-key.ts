@@ -1,8 +1,8 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { ed25519, x25519 } from '@noble/curves/ed25519.js'
 import { base32crockford } from '@scure/base'
+import { encode as encodeQr } from 'uqr'
 import type { RecoveryRecord } from '../../core/model/recovery-record.ts'
-import { qrModules } from './qr-code.ts'
 
 // A recovery key has 128 bits, written as eight groups of five digits: they are on the same keys of every keyboard. Its text
 // is the passphrase of a key slot. A recovery code is that key sealed to one operator key, short enough to be copied from a
@@ -70,7 +70,8 @@ export function recoveryItems(name: string, codes: RecoveryRecord['codes']): rea
 
 /** A QR code as the initrd prints it: lines of characters, each with 1 for a dark upper half plus 2 for a dark lower one. */
 function qrCells(code: string): string {
-  const rows = qrModules(code)
+  // Version 4 fits a screen of 25 rows. The code is random, so one mask is as good as another.
+  const rows = encodeQr(code, { ecc: 'L', minVersion: 4, maxVersion: 4, maskPattern: 0, border: 0 }).data
   const line = (y: number): string =>
     rows[y]!.map((isDark, x) => Number(isDark) + 2 * Number(rows[y + 1]?.[x] ?? false)).join('')
   return rows.flatMap((_, y) => (y % 2 === 0 ? [line(y)] : [])).join('.')
