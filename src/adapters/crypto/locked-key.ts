@@ -1,6 +1,6 @@
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from 'node:crypto'
 import { MusterError } from '../../errors/index.ts'
-import { base32, decodeBase, encodeBase } from '../../core/token/base-n.ts'
+import { decodeBase32, encodeBase32 } from '../../core/token/base-n.ts'
 import { tokenPrimitives } from '../crypto.ts'
 import { seedBytes } from './identity.ts'
 
@@ -50,12 +50,12 @@ export async function lockedText(
   const { key, nonce } = await derived(passphrase, salt, newCost)
   const cipher = createCipheriv('aes-256-gcm', key, nonce).setAAD(head)
   const sealed = Buffer.concat([head, cipher.update(seed), cipher.final(), cipher.getAuthTag()])
-  return lockedPrefix + encodeBase(base32, Buffer.concat([sealed, checkOf(sealed)]))
+  return lockedPrefix + encodeBase32(Buffer.concat([sealed, checkOf(sealed)]))
 }
 
 /** Reads the text of a key with a passphrase. Throws ERR_OPERATOR_KEY, which never contains the text. */
 export function parseLockedKey(line: string): LockedKey {
-  const bytes = decodeBase(base32, line.slice(lockedPrefix.length))
+  const bytes = decodeBase32(line.slice(lockedPrefix.length))
   if (bytes?.length !== textBytes) throw refused('it is truncated or has extra characters')
   const sealed = bytes.subarray(0, -checkBytes)
   if (!checkOf(sealed).equals(bytes.subarray(-checkBytes))) throw refused('its checksum does not match')

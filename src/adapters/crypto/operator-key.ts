@@ -5,7 +5,7 @@ import { writeDurably } from '../../system/files.ts'
 import { savedText } from '../../system/saved-text.ts'
 import type { SigningLabel } from '../../core/model/crypto.ts'
 import type { Signature } from '../../core/model/ids.ts'
-import { base32, decodeBase, encodeBase } from '../../core/token/base-n.ts'
+import { decodeBase32, encodeBase32 } from '../../core/token/base-n.ts'
 import { kindOf, pastedOwnWord, pastedWord, strangerIn } from '../../core/token/pasted.ts'
 import { signedBytes, tokenPrimitives } from '../crypto.ts'
 import { privateKeyFromSeed, rawPublicKey, seedBytes } from './identity.ts'
@@ -36,7 +36,7 @@ export function operatorKeyFromSeed(seed: Uint8Array): OperatorKey {
   const check = checkOf(seed)
   return {
     publicKey: Buffer.from(rawPublicKey(privateKeyFromSeed(seed))).toString('hex'),
-    privateKeyText: prefix + encodeBase(base32, Buffer.concat([seed, check])),
+    privateKeyText: prefix + encodeBase32(Buffer.concat([seed, check])),
   }
 }
 
@@ -49,7 +49,7 @@ export function parseOperatorKey(text: string): OperatorKey & { readonly seed: U
   }
   const invalidCharacter = strangerIn(line, prefix)
   if (invalidCharacter !== undefined) throw refused(invalidCharacter)
-  const bytes = decodeBase(base32, line.slice(prefix.length))
+  const bytes = decodeBase32(line.slice(prefix.length))
   if (bytes?.length !== seedBytes + checkBytes) throw refused('it is truncated or has extra characters')
   const seed = bytes.subarray(0, seedBytes)
   if (!checkOf(seed).equals(bytes.subarray(seedBytes))) throw refused('its checksum does not match')

@@ -1,7 +1,7 @@
 import { encodeCanonical } from '../model/codec.ts'
 import { orElse } from '../model/or-else.ts'
 import { defaultSpec } from '../model/spec.ts'
-import { base64, decodeBase } from './base-n.ts'
+import { decodeBase64 } from './base-n.ts'
 import type { TokenPrimitives } from './primitives.ts'
 import { utf8 } from './primitives.ts'
 import { secretBytes, type TokenResult } from './token.ts'
@@ -81,7 +81,7 @@ function decodeText(line: string): string | undefined {
   const unpadded = line.replace(/={1,2}$/, '')
   // A token cut within a group of four has characters or bits left over: read what is whole.
   for (let length = unpadded.length; length > unpadded.length - 4 && length > 0; length -= 1) {
-    const bytes = decodeBase(base64, unpadded.slice(0, length))
+    const bytes = decodeBase64(unpadded.slice(0, length))
     if (bytes === undefined) continue
     return orElse(() => new TextDecoder('utf-8', { fatal: true }).decode(bytes), undefined)
   }

@@ -1,6 +1,6 @@
 import { concat, equal } from '../model/bytes.ts'
 import { CodecError, decodeStrict } from '../model/codec.ts'
-import { base32, decodeBase, encodeBase, encodedLength } from './base-n.ts'
+import { base32Length, decodeBase32, encodeBase32 } from './base-n.ts'
 import { decodeCompact, encodeCompact } from './compact.ts'
 import { documentCodec, encodeDocument } from './document.ts'
 import { parseEdgevpnToken } from './edgevpn.ts'
@@ -22,7 +22,7 @@ import {
 // gets another error than one with a typo.
 
 const headBytes = 5
-const headCharacters = encodedLength(base32, headBytes)
+const headCharacters = base32Length(headBytes)
 const checkBytes = 5
 const documentBytesMax = 0xff_ff
 
@@ -44,7 +44,7 @@ export function formatToken(
   const prefix = `${format}-`
   const head = headOf(prefix, document.length, sha256)
   const body = concat(document, checkOf(prefix, head, document, sha256))
-  return prefix + encodeBase(base32, head) + encodeBase(base32, body)
+  return prefix + encodeBase32(head) + encodeBase32(body)
 }
 
 /** Reads a token of muster, edgevpn or Kairos, also with what a mail or a chat has put around and into it. */
@@ -73,19 +73,19 @@ function parseOwn(line: string, format: OwnFormat, { sha256 }: TokenPrimitives):
   if (line.length < headEnd) {
     return failure('ERR_TOKEN_TRUNCATED', `it ends after ${line.length} characters`)
   }
-  const head = decodeBase(base32, line.slice(prefix.length, headEnd))
+  const head = decodeBase32(line.slice(prefix.length, headEnd))
   const length = head === undefined ? -1 : head[0]! * 256 + head[1]!
   if (head === undefined || !equal(head, headOf(prefix, length, sha256))) {
     return failure('ERR_TOKEN_CHECKSUM', 'its header is corrupt')
   }
-  const wanted = headEnd + encodedLength(base32, length + checkBytes)
+  const wanted = headEnd + base32Length(length + checkBytes)
   if (line.length < wanted) {
     return failure('ERR_TOKEN_TRUNCATED', `it has only ${line.length} of ${wanted} characters`)
   }
   if (line.length > wanted) {
     return failure('ERR_TOKEN_CHECKSUM', `it has ${line.length - wanted} characters too many`)
   }
-  const body = decodeBase(base32, line.slice(headEnd))
+  const body = decodeBase32(line.slice(headEnd))
   const document = body?.subarray(0, length)
   if (document === undefined || !equal(body!.subarray(length), checkOf(prefix, head, document, sha256))) {
     return failure('ERR_TOKEN_CHECKSUM', 'its checksum does not match')

@@ -1,6 +1,6 @@
 import type { Voucher } from '../model/access.ts'
 import { concat, hex } from '../model/bytes.ts'
-import { base32, decodeBase, encodeBase } from './base-n.ts'
+import { decodeBase32, encodeBase32 } from './base-n.ts'
 import { kindOf, pastedOwnWord, pastedWord, strangerIn } from './pasted.ts'
 import type { TokenPrimitives } from './primitives.ts'
 import { utf8 } from './primitives.ts'
@@ -34,7 +34,7 @@ export function formatVoucher(voucher: SecretVoucher, { sha256 }: TokenPrimitive
     seed,
     signature,
   )
-  return voucherPrefix + encodeBase(base32, concat(document, checkOf(document, sha256)))
+  return voucherPrefix + encodeBase32(concat(document, checkOf(document, sha256)))
 }
 
 /** Reads a voucher. Returns what is wrong with the text if it is none. */
@@ -46,7 +46,7 @@ export function parseVoucher(text: string, { sha256 }: TokenPrimitives): SecretV
   }
   const stranger = strangerIn(line, voucherPrefix)
   if (stranger !== undefined) return stranger
-  const bytes = decodeBase(base32, line.slice(voucherPrefix.length))
+  const bytes = decodeBase32(line.slice(voucherPrefix.length))
   if (bytes?.length !== documentBytes + checkBytes) return 'it is truncated or too long'
   const document = bytes.subarray(0, documentBytes)
   if (hex(checkOf(document, sha256)) !== hex(bytes.subarray(documentBytes)))

@@ -1,4 +1,4 @@
-import { crc32 } from './crc32.ts'
+import { crc32 } from 'node:zlib'
 
 // The GUID partition table (UEFI 2.10, chapter 5) with its protective MBR and its copy at the end of the disk.
 

@@ -19,7 +19,7 @@ import {
   readOperatorKey,
   writeOperatorKey,
 } from '../../../src/adapters/crypto/operator-key.ts'
-import { base32, decodeBase, encodeBase } from '../../../src/core/token/base-n.ts'
+import { decodeBase32, encodeBase32 } from '../../../src/core/token/base-n.ts'
 import { tokenPrimitives } from '../../../src/adapters/crypto.ts'
 
 describe('an operator key with a passphrase', () => {
@@ -44,7 +44,7 @@ describe('an operator key with a passphrase', () => {
   it('is one line for its owner alone, which only the passphrase opens', async () => {
     expect(statSync(path).mode & 0o777).toBe(0o600)
     expect(text).toMatch(/^muster-operator-locked1-[a-z2-7]+\n$/)
-    const bytes = decodeBase(base32, text.trim().slice(prefix.length))!
+    const bytes = decodeBase32(text.trim().slice(prefix.length))!
     expect(Buffer.from(bytes).includes(Buffer.alloc(32, 7)), 'the seed lies open').toBe(false)
     expect(await readOperatorKey(path)).toMatchObject({ publicKey: key.publicKey, isLocked: true })
     expect(await open('Grüße an alle')).toEqual(key)
@@ -67,10 +67,10 @@ describe('an operator key with a passphrase', () => {
   })
 
   it('cannot name another public key, or a cost that exhausts the machine, even with a right checksum', async () => {
-    const sealed = decodeBase(base32, text.trim().slice(prefix.length))!.slice(0, -5)
+    const sealed = decodeBase32(text.trim().slice(prefix.length))!.slice(0, -5)
     const write = (bytes: Uint8Array): void => {
       const check = tokenPrimitives.sha256(Buffer.concat([Buffer.from(prefix), bytes])).subarray(0, 5)
-      writeFileSync(path, prefix + encodeBase(base32, Buffer.concat([bytes, check])))
+      writeFileSync(path, prefix + encodeBase32(Buffer.concat([bytes, check])))
     }
     write(sealed.with(19, sealed[19]! ^ 1))
     await expect(open('Grüße an alle')).rejects.toMatchObject({ code: 'ERR_PASSPHRASE' })

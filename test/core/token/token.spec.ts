@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { tokenPrimitives as primitives } from '../../../src/adapters/crypto.ts'
 import { hex } from '../../../src/core/model/bytes.ts'
-import { base32, base64, decodeBase, encodeBase } from '../../../src/core/token/base-n.ts'
+import { decodeBase32, decodeBase64, encodeBase32 } from '../../../src/core/token/base-n.ts'
 import { encodeCanonical } from '../../../src/core/model/codec.ts'
 import { decodeCompact, encodeCompact } from '../../../src/core/token/compact.ts'
 import { deriveKeys, keysOf, rotated } from '../../../src/core/token/key-schedule.ts'
@@ -334,27 +334,25 @@ describe('the key schedule', () => {
 })
 
 describe.each([
-  ['base32', base32],
-  ['base64', base64],
-])('%s', (_, alphabet) => {
+  ['base32', encodeBase32, decodeBase32],
+  ['base64', (bytes: Uint8Array) => Buffer.from(bytes).toString('base64').replaceAll('=', ''), decodeBase64],
+])('%s', (_, encode, decode) => {
   it('gives every byte string one text', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
-        const text = encodeBase(alphabet, bytes)
-        expect(decodeBase(alphabet, text)).toEqual(bytes)
-        const standard = Buffer.from(bytes).toString('base64').replaceAll('=', '')
-        if (alphabet === base64) expect(text).toBe(standard)
+        expect(decode(encode(bytes))).toEqual(bytes)
       }),
     )
   })
 
   it('reads no text that it would not write', () => {
-    const texts = fc.string({ unit: fc.constantFrom(...alphabet.characters.split('')), maxLength: 12 })
+    const texts = fc.string({ unit: fc.constantFrom(...'aaqiAQgw27+/=ı -'.split('')), maxLength: 5 })
     fc.assert(
       fc.property(texts, (text) => {
-        const bytes = decodeBase(alphabet, text)
-        if (bytes !== undefined) expect(encodeBase(alphabet, bytes)).toBe(text)
+        const bytes = decode(text)
+        if (bytes !== undefined) expect(encode(bytes)).toBe(text)
       }),
+      { numRuns: 2_000 },
     )
   })
 })
