@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:http2'
 import { createConnection } from 'node:net'
+import { encodeFields, grpcFrame } from '../../system/protobuf.ts'
 
 /** A change of etcd's leader. */
 export interface LeaderMove {
@@ -39,7 +40,8 @@ export async function moveLeader({ leaderUrl, newLeader, ca, cert, key }: Leader
     call.on('error', () => undefined)
     call.on('close', () => session.destroy())
     call.resume()
-    call.end(frameOf(newLeader))
+    // MoveLeaderRequest { uint64 targetID = 1 }
+    call.end(grpcFrame(encodeFields([1, newLeader])))
   })
 }
 
@@ -54,14 +56,4 @@ export async function acceptsPeers(address: string): Promise<void> {
   } finally {
     socket.destroy()
   }
-}
-
-/** The gRPC frame of `MoveLeaderRequest { uint64 targetID = 1 }`: not compressed, its length, and the message. */
-function frameOf(targetId: bigint): Buffer {
-  const message = [0x08, ...varint(targetId)]
-  return Buffer.from([0, 0, 0, 0, message.length, ...message])
-}
-
-function varint(value: bigint): readonly number[] {
-  return value < 0x80n ? [Number(value)] : [Number(value & 0x7fn) | 0x80, ...varint(value >> 7n)]
 }

@@ -1,6 +1,8 @@
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
+import { orElse } from '../../core/model/or-else.ts'
 import { namesIn } from '../../system/files.ts'
+import { decodeFields } from '../../system/protobuf.ts'
 
 /** Much more than the first records need. */
 const headBytes = 4_096
@@ -29,7 +31,7 @@ function memberIdIn(head: Buffer): string | undefined {
     if (length === 0 || at + 8 + length > head.length) return undefined
     const record = fieldsOf(head.subarray(at + 8, at + 8 + length))
     const metadata = record.get(1) === metadataType ? record.get(3) : undefined
-    if (metadata instanceof Buffer) {
+    if (metadata instanceof Uint8Array) {
       const id = fieldsOf(metadata).get(1)
       return typeof id === 'bigint' ? id.toString(16) : undefined
     }
@@ -38,25 +40,7 @@ function memberIdIn(head: Buffer): string | undefined {
   return undefined
 }
 
-/** Fields of a protobuf message by number. Knows only integers and bytes. */
-function fieldsOf(message: Buffer): ReadonlyMap<number, bigint | Buffer> {
-  const fields = new Map<number, bigint | Buffer>()
-  let at = 0
-  const varint = (): bigint => {
-    let value = 0n
-    for (let shift = 0n; at < message.length; shift += 7n) {
-      const byte = message[at++] as number
-      value |= BigInt(byte & 0x7f) << shift
-      if (byte < 0x80) break
-    }
-    return value
-  }
-  while (at < message.length) {
-    const key = Number(varint())
-    const value = varint()
-    if ((key & 7) === 0) fields.set(key >> 3, value)
-    else if ((key & 7) === 2) fields.set(key >> 3, message.subarray(at, (at += Number(value))))
-    else break
-  }
-  return fields
+/** A damaged record has no fields. */
+function fieldsOf(message: Uint8Array): ReturnType<typeof decodeFields> {
+  return orElse(() => decodeFields(message), new Map())
 }

@@ -5,6 +5,7 @@ import type { Stream } from '@libp2p/interface'
 import { peerIdFromPublicKey, peerIdFromString } from '@libp2p/peer-id'
 import { lpStream } from '@libp2p/utils'
 import type { NodeId } from '../../core/model/ids.ts'
+import { decodeFields, encodeFields, type Field } from '../../system/protobuf.ts'
 
 /** From a node to a relay. */
 export const hopProtocol = '/libp2p/circuit/relay/0.2.0/hop'
@@ -53,13 +54,11 @@ export function exchangeOn(stream: Stream, kind: keyof typeof layouts, signal: A
 
 export function encodeCircuitMessage(kind: keyof typeof layouts, message: CircuitMessage): Uint8Array {
   const { types, statusField } = layouts[kind]
-  return Uint8Array.from([
-    ...field(typeField, (types as readonly string[]).indexOf(message.type)),
-    ...(message.type === 'connect'
-      ? field(peerField, field(peerIdField, [...peerIdFromString(message.peer).toMultihash().bytes]))
-      : []),
-    ...(message.type === 'status' ? field(statusField, message.status) : []),
-  ])
+  const fields: Field[] = [[typeField, BigInt((types as readonly string[]).indexOf(message.type))]]
+  if (message.type === 'connect')
+    fields.push([peerField, encodeFields([peerIdField, peerIdFromString(message.peer).toMultihash().bytes])])
+  if (message.type === 'status') fields.push([statusField, BigInt(message.status)])
+  return encodeFields(...fields)
 }
 
 /** Skips fields that it does not know. Throws for anything that is not a message. */
@@ -70,41 +69,18 @@ export function decodeCircuitMessage(kind: keyof typeof layouts, bytes: Uint8Arr
   const [peer, status] = [fields.get(peerField), fields.get(statusField)]
   const id = peer instanceof Uint8Array ? fieldsOf(peer).get(peerIdField) : undefined
   if (type === 'reserve') return { type }
-  if (type === 'status' && typeof status === 'number') return { type, status }
+  if (type === 'status' && typeof status === 'bigint') return { type, status: Number(status) }
   if (type === 'connect' && id instanceof Uint8Array && isEd25519Id(id))
     return { type, peer: peerIdFromPublicKey(publicKeyFromRaw(id.subarray(idPrefix.length))).toString() }
   throw new Error('not a message of a circuit relay')
 }
 
-function field(number: number, value: number | readonly number[]): number[] {
-  return typeof value === 'number'
-    ? [number << 3, ...varint(value)]
-    : [(number << 3) | 2, ...varint(value.length), ...value]
-}
-
-function varint(value: number): number[] {
-  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...varint(value >>> 7)]
-}
-
-function fieldsOf(bytes: Uint8Array): ReadonlyMap<number, number | Uint8Array> {
-  const fields = new Map<number, number | Uint8Array>()
-  let at = 0
-  const readVarint = (): number => {
-    for (let value = 0, shift = 0; at < bytes.length && shift < 70; shift += 7) {
-      const byte = bytes[at++] ?? 0
-      value += (byte & 0x7f) * 2 ** shift
-      if (byte < 0x80) return value
-    }
-    throw new Error('not a message of a circuit relay')
+function fieldsOf(bytes: Uint8Array): ReturnType<typeof decodeFields> {
+  try {
+    return decodeFields(bytes)
+  } catch (cause) {
+    throw new Error('not a message of a circuit relay', { cause })
   }
-  while (at < bytes.length) {
-    const [tag, value] = [readVarint(), readVarint()]
-    if (tag % 8 === 0) fields.set(tag >>> 3, value)
-    else if (tag % 8 === 2 && at + value <= bytes.length)
-      fields.set(tag >>> 3, bytes.subarray(at, (at += value)))
-    else throw new Error('not a message of a circuit relay')
-  }
-  return fields
 }
 
 /** A node's id is its Ed25519 key of 32 bytes, behind these. */

@@ -5,6 +5,7 @@ import { basename, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { directoryOf, type VolumeUser } from '../../core/model/volumes.ts'
 import { exists, namesIn, unlessMissing } from '../../system/files.ts'
+import { decodeFields, encodeFields, type Field, grpcFrame, grpcHeadBytes } from '../../system/protobuf.ts'
 
 /** As the kubelet's two drivers name a pod's group. */
 const podGroup = /pod([0-9a-f_-]{32,36})(\.slice)?$/
@@ -60,14 +61,9 @@ async function mountedIn(group: string): Promise<readonly string[]> {
 
 /** Runs a shell command through the container runtime, as the kubelet runs a probe. */
 export async function execIn(socket: string, container: string, command: string): Promise<void> {
-  const words = ['sh', '-c', command].map((word) => textField(2, word))
-  const message = Buffer.concat([
-    textField(1, container),
-    ...words,
-    Buffer.from([3 << 3, ...varint(hookSeconds)]),
-  ])
-  const head = Buffer.alloc(5)
-  head.writeUInt32BE(message.length, 1)
+  // ExecSyncRequest { string container_id = 1; repeated string cmd = 2; int64 timeout = 3 }
+  const words = ['sh', '-c', command].map((word): Field => [2, Buffer.from(word)])
+  const message = encodeFields([1, Buffer.from(container)], ...words, [3, BigInt(hookSeconds)])
   const session = connect('http://localhost', { createConnection: () => createConnection(socket) })
   session.on('error', () => undefined)
   try {
@@ -82,38 +78,13 @@ export async function execIn(socket: string, container: string, command: string)
     )
     for (const event of ['response', 'trailers'])
       request.on(event, (more: object) => Object.assign(headers, more))
-    const response = await buffer(request.end(Buffer.concat([head, message])))
+    const response = await buffer(request.end(grpcFrame(message)))
     if (headers['grpc-status'] !== '0') throw new Error(String(headers['grpc-message'] ?? 'no response'))
     // Its output may hold the application's secrets, and errors are shown on every node.
-    const exitCode = exitCodeIn(response.subarray(head.length))
-    if (exitCode !== 0) throw new Error(`exit code ${exitCode}`)
+    // ExecSyncResponse { bytes stdout = 1; bytes stderr = 2; int32 exit_code = 3 }
+    const exitCode = decodeFields(response.subarray(grpcHeadBytes)).get(3) ?? 0n
+    if (exitCode !== 0n) throw new Error(`exit code ${String(exitCode)}`)
   } finally {
     session.destroy()
   }
-}
-
-function varint(value: number): number[] {
-  return value < 128 ? [value] : [(value % 128) + 128, ...varint(value >>> 7)]
-}
-
-function textField(field: number, text: string): Buffer {
-  return Buffer.concat([
-    Buffer.from([(field << 3) | 2, ...varint(Buffer.byteLength(text))]),
-    Buffer.from(text),
-  ])
-}
-
-/** An `ExecSyncResponse` has two byte strings, and the exit code unless that is 0. */
-function exitCodeIn(message: Buffer): number {
-  let at = 0
-  const next = (): number => {
-    const byte = message[at++] ?? 0
-    return byte < 128 ? byte : byte - 128 + 128 * next()
-  }
-  while (at < message.length) {
-    const [tag, value] = [next(), next()]
-    if (tag === 3 << 3) return value
-    at += value
-  }
-  return 0
 }
