@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { LineCounter, isAlias, isMap, isScalar, isSeq, parseDocument } from 'yaml'
 import type { Document, Node, Pair, Scalar, YAMLMap } from 'yaml'
 import type { Exposure } from '../system/files.ts'
-import type { SavedText } from '../system/saved-text.ts'
+import { lostCharacter, type SavedText } from '../system/saved-text.ts'
 import type { Position, Report } from './diagnostics.ts'
 import { withoutSecretsInLine } from './secrets.ts'
 import { likelyMistake, otherKind, retypeStray, strayIn } from './yaml-mistakes.ts'
@@ -66,6 +66,7 @@ interface Walk {
   readonly position: (offset: number | undefined) => Position
   readonly document: Document
   readonly text: string
+  readonly remark: SavedText['remark']
   readonly report: Report
   values: number
 }
@@ -131,7 +132,7 @@ export function locate({ path: file, text, remark }: ConfigSource, report: Repor
   }
   if (document.errors.length > 0 || document.contents === null) return undefined
   try {
-    const walk: Walk = { position, document, text, report, values: 0 }
+    const walk: Walk = { position, document, text, remark, report, values: 0 }
     const root = locateNode(document.contents, walk, '', 0)
     if (root.kind === 'map') return root
     if (root.kind === 'scalar' && root.value === null) return undefined
@@ -196,6 +197,8 @@ function locateNode(node: Node | null, walk: Walk, path: string, depth: number):
       'Replace `!!binary` with `encoding: b64`.',
     )
   }
+  if (walk.remark !== undefined && String(node.value).includes(lostCharacter))
+    walk.report.error(at, path, 'has a character that is not in UTF-8', walk.remark.suggestion)
   return { kind: 'scalar', at, ...writtenIn(node), lostTo: lostTo(node, walk.text) }
 }
 

@@ -1,9 +1,14 @@
+import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js'
 import { MusterError, unreadable } from '../errors/index.ts'
 
-// The text of files that people save: editors and shells write UTF-8 with and without a byte-order mark, UTF-16, the old
-// code page of Windows, and line ends of three kinds.
+// The text of files that people save, by WHATWG's `decode`: UTF-8, or UTF-16 after a byte-order mark. No other encoding
+// is guessed, because a wrong guess silently changes a password or a name.
+
+/** Stands for bytes that could not be read. */
+export const lostCharacter = '\uFFFD'
 
 /** The text of a file, and what its reader should know about the file's bytes. */
 export interface SavedText {
@@ -15,7 +20,7 @@ export interface SavedText {
 
 /** Something about the bytes of a file that can make its text wrong. */
 export interface TextRemark {
-  /** `error`: there is no text. */
+  /** `error`: there is no text. `warning`: it has lost characters. */
   readonly severity: 'error' | 'warning'
   /** Where it is seen first, counted from 1. */
   readonly line: number
@@ -23,57 +28,22 @@ export interface TextRemark {
   readonly suggestion: string
 }
 
-/** How files begin that look like text to people, but are not. */
-const documents: readonly (readonly [string, string])[] = [
-  ['\x1f\x8b', 'compressed (gzip)'],
-  ['PK\x03\x04', 'a ZIP archive or a word processor document'],
-  ['{\\rtf', 'a word processor document (RTF)'],
-  ['%PDF', 'a PDF'],
-  ['\xff\xfe\0\0', 'in UTF-32'],
-  ['\0\0\xfe\xff', 'in UTF-32'],
-]
-
-const byteOrderMarks: readonly (readonly [string, string])[] = [
-  ['\xef\xbb\xbf', 'utf-8'],
-  ['\xff\xfe', 'utf-16le'],
-  ['\xfe\xff', 'utf-16be'],
-]
+const saveAsUtf8 = 'Save it as plain text in UTF-8.'
 
 /** Reads the bytes of a file as text. */
 export function savedText(bytes: Uint8Array): SavedText {
-  const start = Buffer.from(bytes.subarray(0, 1_024)).toString('latin1')
-  const document = documents.find(([beginning]) => start.startsWith(beginning))?.[1]
-  if (document !== undefined) return noText(`the file is ${document}, not plain text`)
-  const encoding =
-    byteOrderMarks.find(([beginning]) => start.startsWith(beginning))?.[1] ?? wideEncodingOf(start)
-  const text = decoded(bytes, encoding ?? 'utf-8')
-  if (text === undefined) return encoding === undefined ? oldText(bytes) : noText(mixed)
-  return text.includes('\0') ? noText(mixed) : { text }
+  const text = tidy(legacyHookDecode(bytes))
+  if (text.includes('\0'))
+    return noText('the file is not plain text in UTF-8: it is binary, compressed or in another encoding')
+  if (text.startsWith('{\\rtf')) return noText('the file is a word processor document (RTF), not plain text')
+  if (!text.includes(lostCharacter) || isUtf8(bytes)) return { text }
+  const line = text.slice(0, text.indexOf(lostCharacter)).split('\n').length
+  const message = `the file is not in UTF-8: line ${line} has a character that cannot be read`
+  return { text, remark: { severity: 'warning', line, message, suggestion: saveAsUtf8 } }
 }
-
-const mixed = 'the file mixes encodings, or is not text'
 
 function noText(message: string): SavedText {
   return { text: '', remark: { severity: 'error', line: 1, message, suggestion: saveAsUtf8 } }
-}
-
-const saveAsUtf8 = 'Save it as plain text in UTF-8.'
-
-/** UTF-16 without a mark: every other byte is 0, since files begin with Latin letters. */
-function wideEncodingOf(start: string): string | undefined {
-  const pairs = start.slice(0, 32).match(/[^]{2}/g) ?? []
-  const share = (pattern: RegExp): number => pairs.filter((pair) => pattern.test(pair)).length / pairs.length
-  if (share(/^[^\0]\0$/) > 0.8) return 'utf-16le'
-  return share(/^\0[^\0]$/) > 0.8 ? 'utf-16be' : undefined
-}
-
-/** Undefined if the bytes are not of this encoding. */
-function decoded(bytes: Uint8Array, encoding: string): string | undefined {
-  try {
-    return tidy(new TextDecoder(encoding, { fatal: true }).decode(bytes))
-  } catch {
-    return undefined
-  }
 }
 
 /** Removes carriage returns, and the zeroes of padded storage and the mark of DOS at the end. */
@@ -84,23 +54,10 @@ function tidy(text: string): string {
   return text.slice(0, Math.min(text.length, ...marks)).replaceAll(/\r\n?/g, '\n')
 }
 
-/** Characters of Windows-1252 from 0x80 on that Latin-1 does not have; a blank for the five bytes that mean nothing. */
-const windowsLetters = '€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—˜™š›œ žŸ'
-
-/** Decodes Windows-1252, with a warning, because other legacy encodings look the same. */
-function oldText(bytes: Uint8Array): SavedText {
-  const latin = Buffer.from(bytes).toString('latin1')
-  const text = tidy(latin.replaceAll(/[\x80-\x9f]/g, (sign) => windowsLetters[sign.charCodeAt(0) - 0x80]!))
-  if (text.includes('\0') || /[\x81\x8d\x8f\x90\x9d]/.test(latin)) return noText(mixed)
-  const line = text.slice(0, text.search(/[^\0-\x7f]/)).split('\n').length
-  const message = 'the file is not in UTF-8: non-ASCII characters are read as Windows-1252'
-  return { text, remark: { severity: 'warning', line, message, suggestion: saveAsUtf8 } }
-}
-
-/** Like `savedText`. Throws ERR_CONFIG_UNREADABLE if the bytes are no text; `path` names the file. */
+/** Like `savedText`. Throws ERR_CONFIG_UNREADABLE instead of a remark; `path` names the file. */
 export function textOfBytes(path: string, bytes: Uint8Array): string {
   const { text, remark } = savedText(bytes)
-  if (remark?.severity === 'error') {
+  if (remark !== undefined) {
     const detail = `${remark.message}. ${remark.suggestion.replace(/\.$/, '')}`
     throw new MusterError('ERR_CONFIG_UNREADABLE', { path, detail })
   }

@@ -59,7 +59,7 @@ async function settingsIn(path: string, environment: Environment): Promise<unkno
   const { text, remark } = savedText(bytes)
   // A Kubernetes pull secret has the same document in base64.
   const config = parseJson(text.trim() || '{}') ?? parseJson(Buffer.from(text, 'base64'))
-  if (config === undefined || remark?.severity === 'error') throw unusable(path, 'it is not valid JSON')
+  if (config === undefined || remark !== undefined) throw unusable(path, 'it is not valid JSON')
   return config
 }
 
