@@ -121,13 +121,15 @@ function offsiteOf(
       }),
     async save(name, pack, bytes, signal) {
       const { requireRoom } = await import('../adapters/backups/offsite.ts')
-      const { putObject } = await import('../adapters/backups/s3.ts')
       const write = async (path: string): Promise<void> => {
         await requireRoom(dirname(path), own, bytes)
         await writeStream(path, pack(), 0o600)
       }
-      const upload = async (path: string): Promise<void> =>
-        s3 && putObject(s3, { path, bytes: (await stat(path)).size, name, signal, environment })
+      const upload = async (path: string): Promise<void> => {
+        if (s3 === undefined) return
+        const { putObject } = await import('../adapters/backups/s3.ts')
+        await putObject(s3, { path, bytes: (await stat(path)).size, name, signal, environment })
+      }
       const uploadFromHere = async (): Promise<void> => {
         const path = join(own, 'offsite.app')
         if (s3 === undefined) return

@@ -209,6 +209,8 @@ export interface S3Target {
   readonly prefix: string
   readonly accessKeyId: string
   readonly secretAccessKey: string
+  /** A temporary key has one. */
+  readonly sessionToken?: string | undefined
   /** Whether the endpoint's host names the bucket, so that the path does not. */
   readonly hasBucketInHost?: boolean
   /** A URL, or true for the machine's proxy. Default: none. */

@@ -3,13 +3,23 @@ import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  copyFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer, text as readText } from 'node:stream/consumers'
 import { AwsV4Signer } from 'aws4fetch'
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { writeRelease } from '../../simulations/sequences/site/apps.ts'
-import { putObject } from '../../src/adapters/backups/s3.ts'
+import { getObject, listFolders, putObject } from '../../src/adapters/backups/s3.ts'
 import { StatusReader, writeStatus } from '../../src/adapters/backups/status-files.ts'
 import { fetchBytes } from '../../src/adapters/fetch.ts'
 import { appPaths } from '../../src/apps/places.ts'
@@ -38,13 +48,37 @@ function start(program: string, words: readonly string[], env: NodeJS.ProcessEnv
   running.defer(async () => void (child.kill('SIGKILL') && (await exit)))
 }
 
-/** A PUT by the bucket's owner. */
-async function administer(path: string, headers: Record<string, string>, body = ''): Promise<void> {
-  const request = { url: endpoint + path, method: 'PUT', body }
-  const signed = await new AwsV4Signer({ ...credentials, ...request, service: 's3', headers }).sign()
+/** A request by the bucket's owner. */
+async function administer(
+  path: string,
+  headers: Record<string, string>,
+  body = '',
+  { method, service } = { method: 'PUT', service: 's3' },
+): Promise<string> {
+  const request = { url: endpoint + path, method, body }
+  const signed = await new AwsV4Signer({ ...credentials, ...request, service, headers }).sign()
   const ca = readFileSync(at('public.crt'))
   const response = await sendRequest({ ...request, headers: Object.fromEntries(signed.headers), ca })
-  expect(response.resume().statusCode).toBe(200)
+  const text = await readText(response)
+  expect(response.statusCode, text).toBe(200)
+  return text
+}
+
+/** A key with a session token, as single sign-on gives, that may do only this. */
+async function temporaryKey(
+  action: string,
+): Promise<Pick<S3Target, 'accessKeyId' | 'secretAccessKey' | 'sessionToken'>> {
+  const Statement = [{ Effect: 'Allow', Action: [action], Resource: ['arn:aws:s3:::*'] }]
+  const Policy = JSON.stringify({ Version: '2012-10-17', Statement })
+  const form = String(new URLSearchParams({ Action: 'AssumeRole', Version: '2011-06-15', Policy }))
+  const headers = { 'content-type': 'application/x-www-form-urlencoded' }
+  const answer = await administer('/', headers, form, { method: 'POST', service: 'sts' })
+  const field = (name: string): string => new RegExp(`<${name}>([^<]+)`).exec(answer)![1]!
+  return {
+    accessKeyId: field('AccessKeyId'),
+    secretAccessKey: field('SecretAccessKey'),
+    sessionToken: field('SessionToken'),
+  }
 }
 
 const proxyLog = (): string => readFileSync(at('proxy.log'), 'utf8')
@@ -102,6 +136,35 @@ it('refuses an unknown CA, and uploads to a locked bucket as soon as the system 
     await expect(put(changes)).rejects.toThrow("add its CA to the system's trust store")
   copyFileSync(at('public.crt'), at('store.crt'))
   await put()
+})
+
+it('uploads in parts to a locked bucket, with a temporary key that may only put, and a clock that is hours off', async () => {
+  copyFileSync(at('public.crt'), at('store.crt'))
+  const large = randomBytes(11 * 2 ** 20)
+  writeFileSync(at('large'), large)
+  const owner = { ...credentials, endpoint, bucket: 'locked', prefix: 'köln (1)' }
+  const [writer, object] = [
+    { ...owner, ...(await temporaryKey('s3:PutObject')) },
+    { name: 'a+b.age', signal: new AbortController().signal },
+  ]
+  using _ = { [Symbol.dispose]: () => void vi.useRealTimers() }
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 2 * 3_600_000 })
+  await putObject(writer, { ...object, path: at('large'), bytes: large.length })
+  expect(large.equals(await buffer(getObject(owner, object)))).toBe(true)
+  expect(readdirSync(at('data/locked/köln (1)/a+b.age'), { recursive: true }).join()).toContain('part.3')
+  await expect(buffer(getObject(writer, object))).rejects.toThrow('403 AccessDenied')
+})
+
+it('lists more folders than one page holds', async () => {
+  copyFileSync(at('public.crt'), at('store.crt'))
+  const prefix = 'many (1)'
+  await put({ prefix: `${prefix}/volumes/0000` })
+  const names = Array.from({ length: 1_010 }, (_, index) => String(index).padStart(4, '0'))
+  // Copies in MinIO's own directory are faster than uploads.
+  const folder = at(`data/locked/${prefix}/volumes`)
+  for (const name of names.slice(1)) cpSync(`${folder}/0000`, `${folder}/${name}`, { recursive: true })
+  const target = { ...credentials, endpoint, bucket: 'locked', prefix }
+  expect(await listFolders(target, { name: 'volumes', signal: new AbortController().signal })).toEqual(names)
 })
 
 it('gets a release back from the bucket', async () => {

@@ -11,7 +11,6 @@ import { namesIn, readPart } from '../../system/files.ts'
 import type { Environment } from '../../system/proxy.ts'
 import { borrowedParts, FileCheck } from './file-check.ts'
 import { headerBytesMax, readHeader } from './header.ts'
-import { putObject } from './s3.ts'
 import { onShare } from './share.ts'
 import type { StoredBackup } from './store.ts'
 import { writeAtomically } from './write-file.ts'
@@ -41,7 +40,9 @@ export async function copyOffsite(
     directory === undefined
       ? undefined
       : onShare(directory, () => copyToDirectory(backup, directory, crypto, context)),
-    s3 === undefined ? undefined : putObject(s3, { ...upload, environment }),
+    s3 === undefined
+      ? undefined
+      : import('./s3.ts').then(({ putObject }) => putObject(s3, { ...upload, environment })),
   ])
   for (const result of results) if (result.status === 'rejected') throw result.reason
 }

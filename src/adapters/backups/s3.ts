@@ -1,15 +1,21 @@
-import { createHash, createHmac, createSecretKey, type KeyObject } from 'node:crypto'
-import { once } from 'node:events'
+import { createHash } from 'node:crypto'
+import { addAbortListener } from 'node:events'
 import { createReadStream } from 'node:fs'
-import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
-import { buffer, text as readText } from 'node:stream/consumers'
-import { pipeline } from 'node:stream/promises'
+import { posix } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import {
+  AbortMultipartUploadCommand,
+  GetObjectCommand,
+  ListObjectsV2Command,
+  paginateListObjectsV2,
+  S3Client,
+} from '@aws-sdk/client-s3'
+import { Upload } from '@aws-sdk/lib-storage'
 import type { S3Target } from '../../core/ports.ts'
-import { sendRequest } from '../../system/http.ts'
-import { outboundAgent, unreached } from '../../system/outbound.ts'
-import { type Environment, proxyOf } from '../../system/proxy.ts'
-import { bodyStart, printable, reasonIn, Refusal, withRetries } from '../../system/refusal.ts'
-import { borrowedParts } from './file-check.ts'
+import type { Environment } from '../../system/proxy.ts'
+import { type S3Response, S3Transport } from './s3-transport.ts'
+
+// Buckets, through AWS's client. It takes megabytes of memory, so import this file only when a bucket is used.
 
 export type S3Upload = S3Object & ({ readonly path: string } | { readonly content: Uint8Array })
 
@@ -22,219 +28,173 @@ interface S3Object {
   readonly environment?: Environment | undefined
 }
 
-interface Digests {
-  readonly sha256: string
-  /** A bucket with Object Lock takes no upload without it. */
-  readonly md5: string
-}
-
-const silence = { ms: 120_000, message: 'it is not responding' }
-
-/** Not every server or proxy answers `Expect`. */
-const continueMsMax = 1_000
-
-/** A server that refuses in the middle of an upload resets the connection, which may overtake its reason. */
-const resetsMax = 3
-
-/** Uploads a file with one PUT. The server checks its digests. Errors never contain a credential. */
-export async function putObject(target: S3Target, upload: S3Upload): Promise<void> {
-  const [sha256, md5] = [createHash('sha256'), createHash('md5')]
-  const parts = 'path' in upload ? borrowedParts(upload.path) : [upload.content]
-  for await (const part of parts) for (const hash of [sha256, md5]) hash.update(part)
-  const digests = { sha256: sha256.digest('hex'), md5: md5.digest('base64') }
-  const url = urlOf(target, keyOf(target, upload.name))
-  for (let resets = 0; ; resets++) {
-    try {
-      return await withRetries(() => putOnce(target, url, digests, upload), upload.signal)
-    } catch (error) {
-      const { code = '' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException
-      if (resets === resetsMax || !['ECONNRESET', 'EPIPE'].includes(code)) throw error
-    }
-  }
-}
-
-/** Connections that stay open between reads. */
-export class S3Pool {
-  readonly #agents = new Map<string, Agent>()
-  readonly #closed = new AbortController()
-
-  agentFor(url: URL, environment: Environment): Agent {
-    const options = { environment, signal: this.#closed.signal, silenceMs: silence.ms, keepAlive: true }
-    if (!this.#agents.has(url.origin)) this.#agents.set(url.origin, outboundAgent(url, options))
-    return this.#agents.get(url.origin)!
-  }
-
-  close(): void {
-    this.#closed.abort()
-    for (const agent of this.#agents.values()) agent.destroy()
-  }
-}
-
 interface S3Read extends Omit<S3Object, 'bytes'> {
   readonly pool?: S3Pool
 }
 
-export function getObject(target: S3Target, read: S3Read): AsyncIterable<Uint8Array> {
-  return get(target, urlOf(target, keyOf(target, read.name)), read)
+/** Uploads an object, in parts if it is large. The server checks their digests. Errors never contain a credential. */
+export async function putObject(target: S3Target, upload: S3Upload): Promise<void> {
+  const { bytes, name, signal, environment } = upload
+  signal.throwIfAborted()
+  using pool = new S3Pool()
+  const client = pool.clientFor(target, environment)
+  const object = { Bucket: bucketOf(target), Key: keyOf(target, name) }
+  await using file = 'path' in upload ? createReadStream(upload.path) : undefined
+  const params = { ...object, ContentLength: bytes, Body: 'path' in upload ? file! : upload.content }
+  // Each part that is under way is in memory.
+  const transfer = new Upload({ client, params, queueSize: 1, leavePartsOnError: true })
+  using _ = addAbortListener(signal, () => void transfer.abort())
+  try {
+    await transfer.done()
+  } catch (error) {
+    // A key may lack the right to remove the parts. That refusal must not hide the cause.
+    if (transfer.uploadId !== undefined) {
+      const removal = new AbortMultipartUploadCommand({ ...object, UploadId: transfer.uploadId })
+      await client.send(removal, { abortSignal: AbortSignal.timeout(removalMsMax) }).catch(() => undefined)
+    }
+    throw failureOf(target, error)
+  }
+}
+
+const removalMsMax = 3_000
+
+export async function* getObject(target: S3Target, read: S3Read, range?: string): AsyncGenerator<Uint8Array> {
+  using own = new S3Pool()
+  const client = (read.pool ?? own).clientFor(target, read.environment)
+  const command = new GetObjectCommand({
+    Bucket: bucketOf(target),
+    Key: keyOf(target, read.name),
+    Range: range,
+  })
+  try {
+    const { Body: body } = await client.send(command, { abortSignal: read.signal })
+    yield* body as AsyncIterable<Uint8Array>
+  } catch (error) {
+    throw failureOf(target, error)
+  }
 }
 
 /** Fewer bytes at the object's end. */
 export function getRange(target: S3Target, read: S3Read, offset: number, bytes: number): Promise<Buffer> {
-  return buffer(
-    get(target, urlOf(target, keyOf(target, read.name)), read, `bytes=${offset}-${offset + bytes - 1}`),
-  )
+  return buffer(getObject(target, read, `bytes=${offset}-${offset + bytes - 1}`))
 }
 
 /** Undefined if there is no such object. */
-export async function sizeOf(target: S3Target, read: S3Read): Promise<number | undefined> {
-  const url = urlOf(target, [])
-  url.search = `list-type=2&max-keys=1&prefix=${encodeSegment(keyOf(target, read.name).join('/'))}`
-  const size = /<Size>(\d+)</.exec(await readText(get(target, url, read)))?.[1]
-  return size === undefined ? undefined : Number(size)
-}
-
-/** The first thousand folders in a folder. */
-export async function listFolders(target: S3Target, read: S3Read): Promise<readonly string[]> {
-  const url = urlOf(target, [])
-  url.search = `delimiter=%2F&list-type=2&prefix=${encodeSegment(`${keyOf(target, read.name).join('/')}/`)}`
-  const listing = await readText(get(target, url, read))
-  return [...listing.matchAll(/<CommonPrefixes>\s*<Prefix>[^<]*\/([\w-]+)\/</g)].map(([, name]) => name!)
-}
-
-async function* get(
+export async function sizeOf(
   target: S3Target,
-  url: URL,
-  { signal, environment: ofMachine = {}, pool }: S3Read,
-  range?: string,
-): AsyncGenerator<Uint8Array> {
-  const environment = environmentOf(target, ofMachine)
-  const agent =
-    pool?.agentFor(url, environment) ?? outboundAgent(url, { environment, signal, silenceMs: silence.ms })
-  const send = async (): Promise<IncomingMessage> => {
-    const headers = {
-      ...signedHeaders(target, 'GET', url, { sha256: createHash('sha256').digest('hex'), md5: '' }),
-      ...(range && { range }),
-    }
-    const response = await sendRequest({ url, headers, agent, silence, signal }).catch((error: unknown) => {
-      throw unreached(url, environment, error)
-    })
-    if (response.statusCode !== 200 && response.statusCode !== 206) await checkResponse(target, url, response)
-    return response
-  }
+  { name, signal, environment }: S3Read,
+): Promise<number | undefined> {
+  using pool = new S3Pool()
+  // The refusal of a HEAD has no body, and so no reason.
+  const command = new ListObjectsV2Command({
+    Bucket: bucketOf(target),
+    Prefix: keyOf(target, name),
+    MaxKeys: 1,
+  })
   try {
-    yield* await withRetries(send, signal)
-  } finally {
-    if (pool === undefined) agent.destroy()
+    return (await pool.clientFor(target, environment).send(command, { abortSignal: signal })).Contents?.[0]
+      ?.Size
+  } catch (error) {
+    throw failureOf(target, error)
   }
 }
 
-function keyOf({ prefix }: S3Target, name: string): readonly string[] {
-  return `${prefix}/${name}`.split('/').filter(Boolean)
-}
-
-function urlOf({ endpoint, bucket, hasBucketInHost }: S3Target, key: readonly string[]): URL {
-  return new URL(`${endpoint}/${[...(hasBucketInHost ? [] : [bucket]), ...key].map(encodeSegment).join('/')}`)
-}
-
-function environmentOf({ proxy }: S3Target, ofMachine: Environment): Environment {
-  return proxy === true ? ofMachine : { HTTPS_PROXY: proxy || '', HTTP_PROXY: proxy || '' }
-}
-
-/** Most refusals come before the first byte is sent. */
-async function sendFile(request: ClientRequest, upload: S3Upload): Promise<void> {
-  await once(request, 'continue', { signal: AbortSignal.timeout(continueMsMax) }).catch(() => undefined)
-  if (!request.destroyed)
-    await pipeline('path' in upload ? createReadStream(upload.path) : [upload.content], request)
-}
-
-async function putOnce(target: S3Target, url: URL, digests: Digests, upload: S3Upload): Promise<void> {
-  const { bytes, signal, environment: ofMachine = {} } = upload
-  const { proxy } = target
-  const environment = environmentOf(target, ofMachine)
-  const headers = {
-    ...signedHeaders(target, 'PUT', url, digests),
-    'content-length': bytes,
-    expect: '100-continue',
-  }
-  const body = (request: ClientRequest): Promise<void> => sendFile(request, upload)
-  const agent = outboundAgent(url, { environment, signal, silenceMs: silence.ms })
-  try {
-    const response = await sendRequest({ url, method: 'PUT', headers, agent, silence, signal, body }).catch(
-      (error: unknown) => {
-        const failure = unreached(url, environment, error)
-        if (proxy === undefined && proxyOf(url, ofMachine) !== undefined)
-          failure.message += '; to use the proxy, set muster.backup.s3.proxy: true'
-        throw failure
-      },
-    )
-    await checkResponse(target, url, response)
-  } finally {
-    agent.destroy()
-  }
-}
-
-async function checkResponse(target: S3Target, { host }: URL, response: IncomingMessage): Promise<void> {
-  const { statusCode, headers } = response
-  const text = await bodyStart(response)
-  const reason = reasonIn(text, [target.accessKeyId, target.secretAccessKey])
-  if (statusCode === 200) {
-    // Consoles and login portals answer every request with their page.
-    if (/<(!doctype )?html/i.test(text))
-      throw new Error(`${host} responded with a web page, not as an S3 service${reason}`)
-    return
-  }
-  const field = (name: string): string | undefined => new RegExp(`<${name}>([\\w-]{1,40})<`).exec(text)?.[1]
-  const region = printable(String(headers['x-amz-bucket-region'] ?? field('Region') ?? target.region))
-  const elsewhere = region === target.region ? '' : `: the bucket is in region ${region}`
-  const status = [statusCode, field('Code')].join(' ').trim()
-  throw new Refusal(`${host} responded with ${status}${elsewhere}${reason}`, response)
-}
-
-/** AWS Signature Version 4. A query must be sorted and encoded. */
-function signedHeaders(
+/** The folders in a folder. */
+export async function listFolders(
   target: S3Target,
-  method: string,
-  url: URL,
-  { sha256, md5 }: Digests,
-): Record<string, string> {
-  const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')
-  const headers = {
-    ...(md5 && { 'content-md5': md5 }),
-    host: url.host,
-    'x-amz-content-sha256': sha256,
-    'x-amz-date': time,
+  { name, signal, environment }: S3Read,
+): Promise<readonly string[]> {
+  using pool = new S3Pool()
+  const paging = { client: pool.clientFor(target, environment), stopOnSameToken: true }
+  const listing = { Bucket: bucketOf(target), Prefix: `${keyOf(target, name)}/`, Delimiter: '/' }
+  const folders: string[] = []
+  try {
+    for await (const page of paginateListObjectsV2(paging, listing, { abortSignal: signal }))
+      for (const { Prefix: path = '' } of page.CommonPrefixes ?? [])
+        folders.push(...(/(?<=\/)[\w-]+(?=\/$)/.exec(path) ?? []))
+  } catch (error) {
+    throw failureOf(target, error)
   }
-  const names = Object.keys(headers).join(';')
-  const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`)
-  const request = [method, url.pathname, url.search.slice(1), ...lines, '', names, sha256].join('\n')
-  const scope = [time.slice(0, 8), target.region, 's3', 'aws4_request']
-  const signed = [
-    'AWS4-HMAC-SHA256',
-    time,
-    scope.join('/'),
-    createHash('sha256').update(request).digest('hex'),
-  ]
-  const signature = createHmac('sha256', signingKeyOf(target, scope)).update(signed.join('\n')).digest('hex')
-  const credential = [target.accessKeyId, ...scope].join('/')
-  const authorization = `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=${names}, Signature=${signature}`
-  return { ...headers, authorization }
+  return folders
 }
 
-/** A fleet is read with one key, and deriving it costs more than the rest of a request. */
-let lastKey: { readonly of: string; readonly key: KeyObject } | undefined
+/** Clients whose connections stay open between requests. */
+export class S3Pool implements Disposable {
+  readonly #clients = new Map<string, S3Client>()
 
-function signingKeyOf({ secretAccessKey }: S3Target, scope: readonly string[]): KeyObject {
-  const of = [...scope, secretAccessKey].join('/')
-  if (lastKey?.of === of) return lastKey.key
-  let key = Buffer.from(`AWS4${secretAccessKey}`)
-  for (const part of scope) key = createHmac('sha256', key).update(part).digest()
-  lastKey = { of, key: createSecretKey(key) }
-  return lastKey.key
+  clientFor(target: S3Target, environment: Environment = {}): S3Client {
+    const key = JSON.stringify({ ...target, bucket: '', prefix: '' })
+    if (!this.#clients.has(key)) this.#clients.set(key, newClient(target, environment))
+    return this.#clients.get(key)!
+  }
+
+  [Symbol.dispose](): void {
+    for (const client of this.#clients.values()) client.destroy()
+  }
 }
 
-function encodeSegment(segment: string): string {
-  return encodeURIComponent(segment).replaceAll(
-    /[!'()*]/g,
-    (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`,
+/** The client looks for each setting that is left out in `AWS_*`, in `~/.aws`, or at a cloud's metadata service. */
+const settings = {
+  defaultsMode: 'standard',
+  retryMode: 'standard',
+  maxAttempts: 4,
+  authSchemePreference: ['sigv4'] as string[],
+  sigv4aSigningRegionSet: [] as string[],
+  disableClockSkewCorrection: false,
+  disableS3ExpressSessionAuth: true,
+  useArnRegion: false,
+  useDualstackEndpoint: false,
+  useFipsEndpoint: false,
+  userAgentAppId: 'muster',
+  // Many other providers refuse AWS's newer checksums.
+  requestChecksumCalculation: 'WHEN_REQUIRED',
+  responseChecksumValidation: 'WHEN_REQUIRED',
+  // The transport asks for every upload.
+  expectContinueHeader: false,
+  // `Bucket` is a URL, and `endpointProvider` names the region: AWS's rules for both do not hold for other providers.
+  bucketEndpoint: true,
+  region: 'unused',
+} as const
+
+function newClient(target: S3Target, environment: Environment): S3Client {
+  const { endpoint, region, accessKeyId, secretAccessKey, sessionToken } = target
+  const transport = new S3Transport(target, environment)
+  const signing = { name: 'sigv4', signingName: 's3', signingRegion: region, disableDoubleEncoding: true }
+  const client = new S3Client({
+    ...settings,
+    endpoint,
+    endpointProvider: () => ({
+      url: new URL(endpoint),
+      properties: { authSchemes: [{ ...signing, properties: {} }] },
+    }),
+    credentials: { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
+    requestHandler: { handle: transport.handle.bind(transport), destroy: () => transport.destroy() },
+  })
+  // A bucket with Object Lock takes no upload without this digest.
+  client.middlewareStack.add(
+    (next) => (call) => {
+      const { headers, body } = call.request as { headers: Record<string, string>; body?: unknown }
+      if (body instanceof Uint8Array) headers['content-md5'] = createHash('md5').update(body).digest('base64')
+      return next(call)
+    },
+    { step: 'build' },
   )
+  return client
+}
+
+function failureOf({ endpoint }: S3Target, error: unknown): unknown {
+  const { $response: response } = error as { $response?: S3Response }
+  if (response === undefined) return error
+  return (
+    response.refusal ??
+    new Error(`${new URL(endpoint).host} did not respond as an S3 service`, { cause: error })
+  )
+}
+
+function bucketOf({ endpoint, bucket, hasBucketInHost }: S3Target): string {
+  return hasBucketInHost ? endpoint : `${endpoint}/${encodeURIComponent(bucket)}`
+}
+
+function keyOf({ prefix }: S3Target, name: string): string {
+  return posix.resolve('/', `${prefix}/${name}`).slice(1)
 }

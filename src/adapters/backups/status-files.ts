@@ -6,7 +6,7 @@ import { readBody } from '../../system/http.ts'
 import type { Environment } from '../../system/proxy.ts'
 import { Refusal } from '../../system/refusal.ts'
 import { type OffsiteInit, requireRoom } from './offsite.ts'
-import { getObject, putObject, S3Pool } from './s3.ts'
+import type { S3Pool } from './s3.ts'
 import { onShare } from './share.ts'
 import { writeAtomically } from './write-file.ts'
 
@@ -36,7 +36,11 @@ export async function writeStatus(
   }
   const results = await Promise.allSettled([
     directory === undefined ? undefined : onShare(directory, () => writeTo(directory)),
-    s3 === undefined ? undefined : putObject(s3, { name, content, bytes, signal, environment }),
+    s3 === undefined
+      ? undefined
+      : import('./s3.ts').then(({ putObject }) =>
+          putObject(s3, { name, content, bytes, signal, environment }),
+        ),
   ])
   for (const result of results) if (result.status === 'rejected') throw result.reason
 }
@@ -49,7 +53,7 @@ const failuresMax = 32
 
 /** Reads many statuses over few connections. */
 export class StatusReader implements Disposable {
-  readonly #pool = new S3Pool()
+  #pool: S3Pool | undefined
   readonly #failures = new Map<string, readonly unknown[]>()
   readonly #bytesMax: number
   readonly #environment: Environment
@@ -73,11 +77,13 @@ export class StatusReader implements Disposable {
   async fromBucket(target: S3Target, name: string): Promise<StoredStatus> {
     const failures = (): readonly unknown[] => this.#failures.get(target.endpoint) ?? []
     if (failures().length >= failuresMax) throw failures()[0]
+    const s3 = await import('./s3.ts')
+    this.#pool ??= new s3.S3Pool()
     const limit = AbortSignal.timeout(objectMsMax)
     const signal = AbortSignal.any([this.#signal, limit])
     try {
       const read = { name, signal, environment: this.#environment, pool: this.#pool }
-      const stored = await readBody(getObject(target, read), this.#bytesMax)
+      const stored = await readBody(s3.getObject(target, read), this.#bytesMax)
       this.#failures.delete(target.endpoint)
       return stored ?? 'oversized'
     } catch (cause) {
@@ -90,6 +96,6 @@ export class StatusReader implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#pool.close()
+    this.#pool?.[Symbol.dispose]()
   }
 }

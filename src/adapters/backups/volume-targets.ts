@@ -5,7 +5,6 @@ import type { S3Target } from '../../core/ports.ts'
 import { exists, namesIn, readPart, replaceFile, syncPath } from '../../system/files.ts'
 import type { Environment } from '../../system/proxy.ts'
 import { requireRoom } from './offsite.ts'
-import { getObject, listFolders, putObject } from './s3.ts'
 import { onShare } from './share.ts'
 
 /** Each costs several round trips to a share. */
@@ -45,9 +44,17 @@ export function bucketTarget(target: S3Target, environment: Environment | undefi
   return {
     kind: 's3',
     address: [target.endpoint, target.bucket, target.prefix].join('/'),
-    put: async (name, path, signal) =>
-      putObject(target, { name, path, bytes: (await stat(path)).size, signal, environment }),
-    get: (name, signal) => getObject(target, { name, signal, environment }),
-    folders: (name, signal) => listFolders(target, { name, signal, environment }),
+    async put(name, path, signal) {
+      const { putObject } = await import('./s3.ts')
+      await putObject(target, { name, path, bytes: (await stat(path)).size, signal, environment })
+    },
+    async *get(name, signal) {
+      const { getObject } = await import('./s3.ts')
+      yield* getObject(target, { name, signal, environment })
+    },
+    async folders(name, signal) {
+      const { listFolders } = await import('./s3.ts')
+      return listFolders(target, { name, signal, environment })
+    },
   }
 }

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { AwsV4Signer } from 'aws4fetch'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, expect, it, vi } from 'vitest'
 import { putObject } from '../../../src/adapters/backups/s3.ts'
 import { Job } from '../../../src/agent/features/backups/job.ts'
 import { newNetwork } from '../../../src/client/operator.ts'
@@ -19,19 +19,24 @@ import type { S3Target } from '../../../src/core/ports.ts'
 import { MockRegistry } from '../../os/registry/mock.ts'
 
 const credentials = { accessKeyId: 'AKIAEXAMPLE', secretAccessKey: 'very/secret+key' }
+/** Not a name that AWS would give. */
+const region = 'north_1'
 const objects = new Map<string, Buffer>()
 
 async function isGenuine({ url, headers }: IncomingMessage, body: Buffer): Promise<boolean> {
+  const signed = /SignedHeaders=([^,]*)/.exec(headers.authorization ?? '')![1]!.split(';')
   const signer = new AwsV4Signer({
     ...credentials,
+    allHeaders: true,
     method: 'PUT',
     url: `http://${headers.host}${url}`,
     headers: {
+      ...Object.fromEntries(signed.map((name) => [name, String(headers[name])])),
       'content-md5': createHash('md5').update(body).digest('base64'),
       'x-amz-content-sha256': createHash('sha256').update(body).digest('hex'),
     },
     service: 's3',
-    region: 'eu-central-1',
+    region,
     datetime: String(headers['x-amz-date']),
   })
   return headers.authorization === (await signer.authHeader())
@@ -39,7 +44,7 @@ async function isGenuine({ url, headers }: IncomingMessage, body: Buffer): Promi
 
 const server = createServer((request, response) => {
   void buffer(request).then(async (body) => {
-    if (await isGenuine(request, body)) objects.set(decodeURIComponent(request.url ?? ''), body)
+    if (await isGenuine(request, body)) objects.set(decodeURIComponent(request.url!.split('?')[0]!), body)
     else
       response
         .writeHead(403)
@@ -62,7 +67,7 @@ writeFileSync(upload.path, content)
 const target: S3Target = {
   ...credentials,
   endpoint: `http://${host}`,
-  region: 'eu-central-1',
+  region,
   bucket: 'b1',
   prefix: '/sites/köln (1)/',
 }
@@ -72,7 +77,8 @@ afterAll(() => {
   rmSync(directory, { recursive: true })
 })
 
-it('uploads a file with a valid signature', async () => {
+it("uploads a file with a valid signature, whatever is set for AWS's tools", async () => {
+  for (const name of ['AWS_USE_FIPS_ENDPOINT', 'AWS_USE_DUALSTACK_ENDPOINT']) vi.stubEnv(name, 'true')
   await putObject(target, upload)
   expect(objects.get('/b1/sites/köln (1)/one.age')?.equals(content)).toBe(true)
 })
@@ -122,6 +128,26 @@ it('is not repeated before the time that the server asks for', async () => {
     await job.settled
   }
   expect(busy.requests).toHaveLength(2)
+})
+
+it('names the cause of a failed part, although the key may not remove the others', async () => {
+  await using full = await MockRegistry.start()
+  const answers: Readonly<Record<string, readonly [number, string]>> = {
+    POST: [200, '<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>'],
+    PUT: [400, '<Error><Code>QuotaExceeded</Code></Error>'],
+    DELETE: [403, '<Error><Code>AccessDenied</Code></Error>'],
+  }
+  const methods: string[] = []
+  full.intercept = (request, response) => {
+    const [status, text] = answers[request.method!]!
+    methods.push(request.method!)
+    return request.resume().on('end', () => response.writeHead(status).end(text))
+  }
+  const large = { name: 'large', content: Buffer.alloc(6e6), bytes: 6e6, signal: upload.signal }
+  await expect(putObject({ ...target, endpoint: `http://${full.host}` }, large)).rejects.toThrow(
+    '400 QuotaExceeded',
+  )
+  expect(methods).toEqual(['POST', 'PUT', 'DELETE'])
 })
 
 it('repeats an upload whose connection is reset', async () => {

@@ -1,7 +1,7 @@
 // Proves what `muster fleet status` believes of the files at an off-site target.
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { StatusReader } from '../../../src/components/fleet.ts'
@@ -119,7 +119,8 @@ it('refuses sites that it could not tell apart, show or read', async () => {
 
 it('stops asking an endpoint that keeps failing', async () => {
   let requests = 0
-  await using server = createServer((socket) => void (requests++, socket.destroy())).listen(0, '127.0.0.1')
+  const garble = (socket: Socket): void => void (requests++, socket.end('no HTTP\r\n').resume())
+  await using server = createServer(garble).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const target = { endpoint, region: 'r', bucket: 'b', prefix: '', accessKeyId: 'a', secretAccessKey: 's' }
