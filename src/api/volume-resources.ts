@@ -73,7 +73,13 @@ export interface VolumeIntent {
   readonly fromNode?: string | undefined
   readonly newClaim?: string | undefined
   /** A key that may read the off-site bucket. */
-  readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined
+  readonly credentials?:
+    | {
+        readonly accessKeyId: string
+        readonly secretAccessKey: string
+        readonly sessionToken?: string | undefined
+      }
+    | undefined
 }
 
 /** A key that may list and read the bucket, if the nodes' own may not. */

@@ -452,7 +452,13 @@ export interface VolumeOptions extends RequestOptions {
   /** As for `restore`. */
   readonly backupKey?: string | undefined
   /** A key that may list and read the off-site bucket. */
-  readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined
+  readonly credentials?:
+    | {
+        readonly accessKeyId: string
+        readonly secretAccessKey: string
+        readonly sessionToken?: string | undefined
+      }
+    | undefined
 }
 
 /** Where volumes are after a move or a restore. */

@@ -227,7 +227,12 @@ export function credentialsOf({ flags }: Invocation): VolumeOptions['credentials
     if (found.length !== 1) throw usage(`${path} must have exactly one line ${name}=VALUE`)
     return found[0]![1]!
   }
-  return { accessKeyId: valueOf('AWS_ACCESS_KEY_ID'), secretAccessKey: valueOf('AWS_SECRET_ACCESS_KEY') }
+  const isTemporary = /^\s*(?:export +)?AWS_SESSION_TOKEN *= *["']?[^\s"']/im.test(text)
+  return {
+    accessKeyId: valueOf('AWS_ACCESS_KEY_ID'),
+    secretAccessKey: valueOf('AWS_SECRET_ACCESS_KEY'),
+    ...(isTemporary && { sessionToken: valueOf('AWS_SESSION_TOKEN') }),
+  }
 }
 
 async function change(invocation: Invocation, method: 'moveVolumes' | 'restoreVolumes'): Promise<void> {

@@ -14,7 +14,7 @@ import { type FleetSite, readFleetFile } from './fleet-file.ts'
 export interface FleetAccess {
   /** Of the fleet file. */
   readonly path: string
-  readonly credentials: Pick<S3Target, 'accessKeyId' | 'secretAccessKey'> | undefined
+  readonly credentials: Pick<S3Target, 'accessKeyId' | 'secretAccessKey' | 'sessionToken'> | undefined
   /** Has this computer's proxy variables, and where its logins for registries are. */
   readonly environment: Environment
   readonly signal: AbortSignal

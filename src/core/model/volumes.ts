@@ -191,6 +191,7 @@ export interface VolumeArchives {
 export interface S3Credentials {
   readonly accessKeyId: string
   readonly secretAccessKey: string
+  readonly sessionToken?: string | undefined
 }
 
 /** Port: a directory or a bucket outside the site. */

@@ -12,6 +12,8 @@ import { AwsV4Signer } from 'aws4fetch'
 import { afterAll, expect, it, vi } from 'vitest'
 import { putObject } from '../../../src/adapters/backups/s3.ts'
 import { Job } from '../../../src/agent/features/backups/job.ts'
+import type { Invocation } from '../../../src/cli/command.ts'
+import { fleetAccessOf } from '../../../src/cli/fleet/access.ts'
 import { newNetwork } from '../../../src/client/operator.ts'
 import { readConfig } from '../../../src/config/index.ts'
 import { withoutSecrets } from '../../../src/config/secrets.ts'
@@ -102,6 +104,22 @@ it('is configured with all its keys, whose credentials are neither printed nor i
   expect(read('bucket: b1').diagnostics.map(({ message }) => message)).toContain(
     'needs `endpoint`, `access_key_id`, `secret_access_key`',
   )
+})
+
+it("takes a reader's session token from the variables, or from the file that has its key", () => {
+  const environment = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_SESSION_TOKEN: 'c/d==' }
+  const tokenWith = (more?: string): string | undefined => {
+    const path = join(directory, 'credentials')
+    writeFileSync(path, `[default]\naws_access_key_id = e\naws_secret_access_key = f\n${more}`)
+    const flags = { text: () => (more === undefined ? undefined : path) }
+    return fleetAccessOf({ flags, terminal: { environment } } as unknown as Invocation).credentials
+      ?.sessionToken
+  }
+  expect([tokenWith(), tokenWith('aws_session_token = g+h='), tokenWith('')]).toEqual([
+    'c/d==',
+    'g+h=',
+    undefined,
+  ])
 })
 
 it('leaves the bucket out of the path if the host names it', async () => {

@@ -107,7 +107,9 @@ const intent = z.object({
   fromVolume: text.optional(),
   fromNode: text.optional(),
   newClaim: claim.optional(),
-  credentials: z.object({ accessKeyId: text, secretAccessKey: text }).optional(),
+  credentials: z
+    .object({ accessKeyId: text, secretAccessKey: text, sessionToken: text.optional() })
+    .optional(),
 })
 
 const backup = z.object({
