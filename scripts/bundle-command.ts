@@ -24,7 +24,7 @@ export async function bundleCommand(
   const { output } = await build({
     input: entry,
     platform: 'node',
-    plugins: [...plugins, embedTexts(), embedPage(), leanStart()],
+    plugins: [...plugins, embedTexts(), embedPage(), leanStart({ isCommand: entry === commandSource })],
     checks: { ineffectiveDynamicImport: false },
     write: false,
     output: {

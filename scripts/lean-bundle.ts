@@ -5,26 +5,40 @@ import type { Plugin } from 'rolldown'
 /** Native code cannot be bundled. It stays a dependency, which npm installs next to the bundle. */
 const native = ['koffi']
 
-/** Long tables of numbers. JavaScript's parser is slow on them, the one of JSON is not. */
-const numberTables = /\/kad-dht\/dist\/src\/routing-table\/generated-prefix-list\.js$/
+/** A change to one file of a dependency. `apply` throws if the file is no longer as expected. */
+interface Patch {
+  /** The end of its path. */
+  readonly file: string
+  readonly apply: (code: string) => string
+}
 
-/** Default ciphers of libp2p-noise in WebAssembly. `adapters/libp2p/noise-crypto.ts` replaces them. */
-const unusedCiphers = /\/libp2p-noise\/dist\/src\/crypto\/index\.js$/
+const patches: readonly Patch[] = [
+  // JavaScript's parser is slow on a long table of numbers, the one of JSON is not.
+  { file: '/kad-dht/dist/src/routing-table/generated-prefix-list.js', apply: tableAsJson },
+  // Default ciphers in WebAssembly. `adapters/libp2p/noise-crypto.ts` replaces them.
+  { file: '/libp2p-noise/dist/src/crypto/index.js', apply: () => 'export const defaultCrypto = undefined' },
+  // These sort by the rules of a language, for which ICU has to be loaded first. Any fixed order would do.
+  { file: '/@libp2p/peer-record/dist/src/peer-record/utils.js', apply: withoutLanguage },
+  { file: '/@libp2p/peer-store/dist/src/utils/dedupe-addresses.js', apply: withoutLanguage },
+  { file: '/@libp2p/peer-store/dist/src/utils/to-peer-pb.js', apply: withoutLanguage },
+  // Waste for every message of a link: an exception with its stack when no byte is left, and a copy that is never used.
+  {
+    file: '/@libp2p/utils/dist/src/length-prefixed-decoder.js',
+    apply: replacing('while (true)', 'while (this.buffer.byteLength > 0)'),
+  },
+  {
+    file: '/libp2p-noise/dist/src/utils.js',
+    apply: replacing('chunk.subarray(i, end - CHACHA_TAG_LENGTH)', 'undefined'),
+  },
+  // AWS's search for credentials, in files, programs and metadata services. muster always passes its own.
+  {
+    file: '/@aws-sdk/credential-provider-node/dist-es/index.js',
+    apply: () => 'export const defaultProvider = undefined',
+  },
+]
 
-/** These sort by the rules of a language, for which ICU has to be loaded first. Any fixed order would do. */
-const languageSorts =
-  /\/@libp2p\/(peer-record\/dist\/src\/peer-record\/utils|peer-store\/dist\/src\/utils\/(dedupe-addresses|to-peer-pb))\.js$/
-const languageComparison = /([\w.]+(?:\(\))?)\.localeCompare\(([\w.]+(?:\(\))?)\)/g
-
-/** Waste for every message of a link: an exception with its stack when no byte is left, and a copy that is never used. */
-const wastes = [
-  [
-    '/@libp2p/utils/dist/src/length-prefixed-decoder.js',
-    'while (true)',
-    'while (this.buffer.byteLength > 0)',
-  ],
-  ['/libp2p-noise/dist/src/utils.js', 'chunk.subarray(i, end - CHACHA_TAG_LENGTH)', 'undefined'],
-] as const
+/** These packages give Node one file of CommonJS each, of which nothing can be left out. Their ES modules lie beside it. */
+const awsCommonJs = /(\/node_modules\/@(?:aws|aws-sdk|smithy)\/[^/]+)\/dist-cjs\//
 
 /** Directory of the innermost package in a path, the package's name, and the path inside it. */
 const packageFile = /^(.*\/node_modules\/((?:@[^/]+\/)?[^/]+))(\/.*)$/
@@ -37,8 +51,10 @@ const prefix = '\0lean:'
  *   (10 MB). `getBuiltinModule` loads only what is used.
  * - npm installs some packages seven times in the same version. The bundle contains one copy.
  * - Code that never runs is left out, tables are parsed as JSON, and texts are sorted by their character codes.
+ * @param isCommand the whole command is bundled, so the build fails unless every patch has found its file
  */
-export function leanStart(): Plugin {
+export function leanStart({ isCommand = false }: { readonly isCommand?: boolean } = {}): Plugin {
+  const unapplied = new Set(patches)
   const firstPlaces = new Map<string, string>()
   /** Path of the same file in the first copy of its package. */
   const onlyOnce = (path: string): string => {
@@ -56,10 +72,10 @@ export function leanStart(): Plugin {
       if (importer?.startsWith('\0rolldown') === true) return null
       if (isBuiltin(id) || native.includes(id)) return `${prefix}${id}`
       const resolved = await this.resolve(id, importer, { skipSelf: true, kind })
-      return resolved === null || resolved.external ? resolved : { ...resolved, id: onlyOnce(resolved.id) }
+      if (resolved === null || resolved.external) return resolved
+      return { ...resolved, id: onlyOnce(resolved.id.replace(awsCommonJs, '$1/dist-es/')) }
     },
     load: (id) => {
-      if (unusedCiphers.test(id)) return 'export const defaultCrypto = undefined'
       if (!id.startsWith(prefix)) return null
       const name = id.slice(prefix.length)
       const code = native.includes(name)
@@ -68,23 +84,37 @@ export function leanStart(): Plugin {
       return `module.exports = ${code}`
     },
     transform: (code, id) => {
-      for (const [file, waste, replacement] of wastes) {
-        if (!id.endsWith(file)) continue
-        if (!code.includes(waste)) throw new Error(`${id} does not contain ${waste}`)
-        return code.replace(waste, replacement)
-      }
-      if (languageSorts.test(id)) return withoutLanguage(code, id)
-      if (!numberTables.test(id)) return null
-      const table = /^export default (\[[\d,\s]+\]);/.exec(code)?.[1]
-      if (table === undefined) throw new Error(`${id} is no longer a table of numbers`)
-      return `export default JSON.parse('[${table.replaceAll(/[[\]\s]/g, '').replace(/,$/, '')}]')`
+      const patch = patches.find(({ file }) => id.endsWith(file))
+      if (patch === undefined) return null
+      unapplied.delete(patch)
+      return patch.apply(code)
+    },
+    buildEnd: (error) => {
+      if (isCommand && error === undefined && unapplied.size > 0)
+        throw new Error(
+          `the bundle has no file to patch at ${[...unapplied].map(({ file }) => file).join(', ')}`,
+        )
     },
   }
 }
 
-function withoutLanguage(code: string, id: string): string {
-  const plain = code.replaceAll(languageComparison, '((a, b) => (a < b ? -1 : a > b ? 1 : 0))($1, $2)')
-  if (plain === code || plain.includes('localeCompare')) throw new Error(`${id} no longer sorts as it did`)
+function replacing(text: string, replacement: string): Patch['apply'] {
+  return (code) => {
+    if (!code.includes(text)) throw new Error(`the file no longer contains ${text}`)
+    return code.replace(text, replacement)
+  }
+}
+
+function tableAsJson(code: string): string {
+  const table = /^export default (\[[\d,\s]+\]);/.exec(code)?.[1]
+  if (table === undefined) throw new Error('the file is no longer a table of numbers')
+  return `export default JSON.parse('[${table.replaceAll(/[[\]\s]/g, '').replace(/,$/, '')}]')`
+}
+
+function withoutLanguage(code: string): string {
+  const comparison = /([\w.]+(?:\(\))?)\.localeCompare\(([\w.]+(?:\(\))?)\)/g
+  const plain = code.replaceAll(comparison, '((a, b) => (a < b ? -1 : a > b ? 1 : 0))($1, $2)')
+  if (plain === code || plain.includes('localeCompare')) throw new Error('the file no longer sorts as it did')
   return plain
 }
 

@@ -4,8 +4,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { build } from 'rolldown'
 import { expect, it } from 'vitest'
 import { bundleCommand, commandSource } from '../../scripts/bundle-command.ts'
+import { leanStart } from '../../scripts/lean-bundle.ts'
 import { openParts, partsFileOf } from '../../scripts/program/parts-file.ts'
 import { scratchDirectory } from '../../src/system/disposable.ts'
 import { bundled } from '../support/bundled.ts'
@@ -42,6 +44,13 @@ it('runs the bytecode, but the source under another Node or other flags', async 
   expect(run('--optimize-for-size', program)).toBe('the text\n')
   edit('"v', '"w')
   expect(run(program)).toBe('the text\n')
+})
+
+it('fails to bundle the command if a patch finds no file', async () => {
+  const input = join(import.meta.dirname, '../../src/version.ts')
+  await expect(build({ input, plugins: [leanStart({ isCommand: true })], write: false })).rejects.toThrow(
+    /no file to patch at .*length-prefixed-decoder/,
+  )
 })
 
 it("the command's parts never require each other in a cycle, so they load in any order", () => {
