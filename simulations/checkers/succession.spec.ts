@@ -15,7 +15,7 @@ const voters = ['a', 'b', 'c']
 const crypto = taggedCrypto('a')
 
 const addressOf = (id: string): string => `10.0.0.${everybody.indexOf(id) + 1}`
-const add = (node: string): OpenChange => ({ kind: 'add', node, etcdMemberId: '' })
+const add = (node: string): OpenChange => ({ kind: 'add', node })
 const remove = (node: string): OpenChange => ({ kind: 'remove', node, etcdMemberId: `member-${node}` })
 
 /** A plan of an active cluster; each letter of `servers` is one. */

@@ -1,11 +1,9 @@
 import type { Chain } from '../../src/core/consensus/chain.ts'
 import { extendChain, nextElectorate } from '../../src/core/consensus/chain.ts'
 import { voteClaim } from '../../src/core/consensus/electorate.ts'
-import { accessOf } from '../../src/core/model/access.ts'
 import { epochRequestOf, minorityOf } from '../../src/core/model/epoch.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import { invariant } from '../../src/core/model/invariant.ts'
-import { levelMax } from '../../src/core/model/level.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
 import { planHash } from '../../src/core/model/plan-hash.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
@@ -70,13 +68,11 @@ const operator = 'operator'
 const ids = ['a', 'b', 'c']
 
 function start({ voters, budget }: EpochRules): World {
-  const charter = charterOf(ids, 'c0')
+  const charter = charterOf(ids, 'c0', operator)
   const granted = grantTo(charter, ids)
   const active = activate(granted)
-  const access = { ...accessOf(active.body), operators: [operator] }
-  const header = { level: levelMax, voters: Array.from(voters) }
-  const level = nextPlan(active, header, { access, passes: [], rollout: null, evidence: [] })
-  const chain = chainOf([charter, granted, active, level])
+  const settled = nextPlan(active, { voters: Array.from(voters) }, { evidence: [] })
+  const chain = chainOf([charter, granted, active, settled])
   return { nodes: ids.map((id) => ({ id, disk: chain, memory: chain })), sent: [chain], requests: [], budget }
 }
 

@@ -1,6 +1,4 @@
-import { accessOf } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
-import { levelMax } from '../../src/core/model/level.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import { planHash } from '../../src/core/model/plan-hash.ts'
 import type { Release, ReleaseState, Rollout } from '../../src/core/model/rollout.ts'
@@ -84,11 +82,9 @@ const release: Release = {
 
 /** An active cluster of three servers, to which an image was ordered. Two of them have it. */
 function start({ turns, orders, crashes }: LeaseRules): World {
-  const charter = charterOf(['a', 'b', 'c'], 'c0')
+  const charter = charterOf(['a', 'b', 'c'], 'c0', operator)
   const active = activate(grantTo(charter, ['a', 'b', 'c']))
-  const access = { ...accessOf(active.body), operators: [operator] }
-  const level = nextPlan(active, { level: levelMax }, { access, passes: [], rollout: null, evidence: [] })
-  const plan = orderedPlan(level, false)
+  const plan = orderedPlan(active, false)
   const servers = ['a', 'b'].map((id): Server => ({
     id,
     plan: 0,

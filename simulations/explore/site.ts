@@ -5,6 +5,7 @@ import { voteClaim } from '../../src/core/consensus/electorate.ts'
 import { charterTerms } from '../../src/core/consensus/terms.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import { invariant } from '../../src/core/model/invariant.ts'
+import { announce, levelMax } from '../../src/core/model/level.ts'
 import type { EtcdMember, MemberView } from '../../src/core/model/member.ts'
 import type { ClusterPlan, PlanBody } from '../../src/core/model/plan.ts'
 import { planHash } from '../../src/core/model/plan-hash.ts'
@@ -45,7 +46,7 @@ export function memberOf(nodeId: NodeId, bootstrap: BootstrapSetting): MemberVie
         zone: '',
         roles: ['control-plane', 'worker'],
         durable: true,
-        version: '',
+        version: announce('0', levelMax),
         k3sVersion: 'v1',
         localNetworks: [],
       },
@@ -65,7 +66,7 @@ export function memberOf(nodeId: NodeId, bootstrap: BootstrapSetting): MemberVie
 }
 
 /** A charter of these machines; another `clusterId` makes another plan. */
-export function charterOf(ids: readonly NodeId[], clusterId: string): ClusterPlan {
+export function charterOf(ids: readonly NodeId[], clusterId: string, operatorKey = 'none'): ClusterPlan {
   const result = planCharter({
     self: ids[0] ?? '',
     networkId,
@@ -76,7 +77,7 @@ export function charterOf(ids: readonly NodeId[], clusterId: string): ClusterPla
     graceUntil: 0,
     admission: 'open',
     spec: defaultSpec,
-    operatorKey: 'none',
+    operatorKey,
     prefix6: 'fd12:3456:789a:1::/64',
     clusterId,
     promisers: ids,

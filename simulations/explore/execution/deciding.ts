@@ -73,7 +73,7 @@ function* candidates(
     const proven = memberLists(said, header, body).find(({ statement }) =>
       isExactly(statement.members, serversOf(body.assignments)),
     )
-    const change = { kind: 'add', node: target, etcdMemberId: '' } as const
+    const change = { kind: 'add', node: target } as const
     yield {
       name: 'add',
       plan: changeOf(parent, change, 'control-plane', proven === undefined ? [] : [proven]),

@@ -113,7 +113,7 @@ function carryOut(world: World, index: number, { say, needSecretsFrom, steps }: 
   if (say.ready !== undefined) after = heard(after, id, { kind: 'ready', ...about, ...say.ready })
   if (say.lost !== undefined) after = heard(after, id, { kind: 'lost', ...about, ...say.lost })
   if (say.cannotJoin !== undefined)
-    after = heard(after, id, { kind: 'lost', ...about, ...say.cannotJoin, memberId: '' })
+    after = heard(after, id, { kind: 'cannot-join', ...about, ...say.cannotJoin })
   if (say.members !== undefined) after = heard(after, id, { kind: 'members', ...about, ...say.members })
   const source = after.machines.find((one) => one.id === needSecretsFrom[0])
   if (source !== undefined) {

@@ -332,10 +332,10 @@ describe('an active server', () => {
 })
 
 describe('a node that becomes a server', () => {
-  const plan = planOf(
-    { phase: 'active', generation: 7, openChange: { kind: 'add', node: 'n4', etcdMemberId: '' } },
-    [...team, 'n4'],
-  )
+  const plan = planOf({ phase: 'active', generation: 7, openChange: { kind: 'add', node: 'n4' } }, [
+    ...team,
+    'n4',
+  ])
   const worker = recordOf(active, {
     secrets: { ...secrets, serverPassword: '' },
     role: 'agent',
@@ -374,7 +374,7 @@ describe('a node that becomes a server', () => {
     const record = { ...worker, secrets }
     const other = {
       ...plan,
-      header: { ...plan.header, openChange: { kind: 'add', node: 'n5', etcdMemberId: '' } },
+      header: { ...plan.header, openChange: { kind: 'add', node: 'n5' } },
     } as const
     const note = 'waiting for another control plane change to finish'
     expect(decideK3s(inputOf({ plan: other, self: 'n4', record, observation })).note).toBe(note)

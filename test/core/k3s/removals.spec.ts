@@ -7,7 +7,7 @@ import type { OpenChange } from '../../../src/core/model/plan.ts'
 import { after, inputOf, planOf, recordOf, secrets } from './support.ts'
 
 const remove = (node: string, etcdMemberId: string): OpenChange => ({ kind: 'remove', node, etcdMemberId })
-const add = (node: string): OpenChange => ({ kind: 'add', node, etcdMemberId: '' })
+const add = (node: string): OpenChange => ({ kind: 'add', node })
 const removed = (...changes: (OpenChange | null)[]): string[] => [
   ...removedMembers(
     changes.map((openChange) => ({ openChange })),

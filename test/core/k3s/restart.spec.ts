@@ -104,7 +104,7 @@ it('a server does not wait for a change that etcd has made, even if it is still 
 
   const adding = (node: string): ClusterPlan => ({
     ...base,
-    header: { ...base.header, openChange: { kind: 'add', node, etcdMemberId: '' } },
+    header: { ...base.header, openChange: { kind: 'add', node } },
   })
   expect(decide('n1', {}, { plan: adding('n3') }).steps).toMatchObject([{ kind: 'start', restart: true }])
   expect(decide('n1', {}, { plan: adding('n4') }).note).toMatch(/after node-n4$/)

@@ -5,6 +5,7 @@ import { freshRecord } from '../../../src/core/k3s/record.ts'
 import type { K3sObservation, K3sSecrets, K3sStep } from '../../../src/core/k3s/types.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { EtcdMember } from '../../../src/core/model/member.ts'
+import { levelMax } from '../../../src/core/model/level.ts'
 import type { ClusterPlan, PlanHeader } from '../../../src/core/model/plan.ts'
 import { defaultSpec } from '../../../src/core/model/spec.ts'
 import type { InitialisedStatement } from '../../../src/core/model/statement.ts'
@@ -25,6 +26,7 @@ export function planOf(
 ): ClusterPlan {
   return {
     header: {
+      level: levelMax,
       networkId: '0'.repeat(64),
       epoch: 0,
       generation: 1,

@@ -17,7 +17,7 @@ function play(
   seen: (minute: number) => Partial<K3sObservation>,
   peer: Partial<MemberRecord> = {},
 ) {
-  const { header, body } = planOf({ phase: 'active', generation: 2, level: 4 }, servers)
+  const { header, body } = planOf({ phase: 'active', generation: 2 }, servers)
   // n0 is a server with a lower id than n1.
   const lower = servers.includes('n0')
     ? [{ ...body.assignments[0]!, nodeId: 'n0', address4: '10.144.0.9' }]

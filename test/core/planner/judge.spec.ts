@@ -44,7 +44,7 @@ const table: readonly (readonly [Step, string, Spoil, string])[] = [
   [
     'charter',
     'an open change',
-    { header: () => ({ openChange: { kind: 'add', node: node(1), etcdMemberId: '' } }) },
+    { header: () => ({ openChange: { kind: 'add', node: node(1) } }) },
     'ChangePhase',
   ],
   ['charter', 'an even control plane', roleOf(aWorker, 'control-plane'), 'EvenControlPlane'],

@@ -1,7 +1,6 @@
 // Proves that a server that reports the loss of its own etcd data is replaced like a dead one but keeps its vote, and
 // that nobody else's report has this effect.
 import { expect, it } from 'vitest'
-import { announce } from '../../../src/core/model/level.ts'
 import { isUntried, sparesIn } from '../../../src/core/planner/spares.ts'
 import type { Case } from './judge-steps.ts'
 import { Site, node, signed } from './site.ts'
@@ -67,7 +66,7 @@ it.each([
 })
 
 it('a server that was replaced for a hang is no reason for the next one to resign', () => {
-  const site = new Site(4, {}, () => ({ version: announce('0.4.0', 4) })).born()
+  const site = new Site(4).born()
   site.settle()
   const victim = site.servers()[0] as string
   site.set(victim, { phase: 'stopped' })
@@ -189,7 +188,7 @@ it('gives up an addition whose node says that it has halted, and takes another m
   }
   site.set(added, { phase: 'stopped' })
   const { generation } = site.chain()
-  site.say(added, { kind: 'lost', ...site.base(), generation, memberId: '' })
+  site.say(added, { kind: 'cannot-join', ...site.base(), generation })
   expect(site.next()).toMatchObject({
     done: [{ code: 'addition-given-up', cause: { code: 'could-not-join' } }],
   })

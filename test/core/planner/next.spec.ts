@@ -167,7 +167,7 @@ describe('growth and repair', () => {
     const changes = site.history.slice(from).map((plan) => plan.header.openChange)
     expect(changes).toEqual([
       { kind: 'remove', node: dead, etcdMemberId: `e${dead.slice(-4)}` },
-      { kind: 'add', node: spare, etcdMemberId: '' },
+      { kind: 'add', node: spare },
       null,
     ])
     expect(site.servers()).toContain(spare)

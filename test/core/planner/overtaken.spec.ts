@@ -84,7 +84,7 @@ const table: readonly (readonly [string, Spoil, string])[] = [
   [
     'an addition',
     {
-      header: () => ({ openChange: { kind: 'add', node: aWorker(overtaken().plan), etcdMemberId: '' } }),
+      header: () => ({ openChange: { kind: 'add', node: aWorker(overtaken().plan) } }),
     },
     'ChangeNotDone',
   ],
@@ -103,7 +103,7 @@ it.each(table)('is refused with %s', (_what, spoil, rule) => {
 
 it('does not take the place of an addition', () => {
   const step = overtaken()
-  const openChange = { kind: 'add' as const, node: aServer(step.plan), etcdMemberId: '' }
+  const openChange = { kind: 'add' as const, node: aServer(step.plan) }
   const parent = step.parent && { ...step.parent, header: { ...step.parent.header, openChange } }
   const parentHash = parent === undefined ? '' : planHash(parent.header, crypto)
   const plan = spoilt(step, { header: () => ({ parentHash }) })

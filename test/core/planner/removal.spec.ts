@@ -32,7 +32,7 @@ describe('a worker that died', () => {
     expect(placeOf(site, dead.nodeId)).toBeUndefined()
     const { nodeId, name, address4 } = dead
     expect(site.certified().plan.body.retired).toEqual([
-      { nodeId, name, address4, reason: 'removed by the operator' },
+      { nodeId, name, address4, reason: { code: 'removed-by-order' }, after: 0 },
     ])
     expect(site.chain().voters).not.toContain(dead.nodeId)
 

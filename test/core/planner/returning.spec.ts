@@ -54,7 +54,7 @@ it('a former server serves again, and etcd loses the last one and then the other
   const { site, last, former } = scene
   const [back = '', other = ''] = former
   loseLast(scene)
-  expect(site.propose()).toEqual({ kind: 'add', node: back, etcdMemberId: memberOf(back) })
+  expect(site.propose()).toEqual({ kind: 'return', node: back, etcdMemberId: memberOf(back) })
   expect(site.servers().toSorted()).toEqual([back, last].toSorted())
   loseLast(scene)
   expect(site.propose()).toEqual({ kind: 'remove', node: last, etcdMemberId: memberOf(last) })

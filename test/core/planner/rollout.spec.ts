@@ -31,7 +31,7 @@ const settings: RolloutSettings = {
 /** An active cluster of three servers, and workers. */
 class UpgradedSite extends Site {
   constructor(count: number, controlPlane = 3) {
-    super(count, { controlPlane }, () => ({ version: announce('0.2.0', levelMax) }))
+    super(count, { controlPlane })
     for (const id of nodes(count)) this.set(id, { phase: 'k3s-ready' })
     this.born().settle()
   }

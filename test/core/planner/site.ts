@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { encodeCanonical } from '../../../src/core/model/codec.ts'
 import type { Crypto } from '../../../src/core/model/crypto.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
+import { announce, levelMax } from '../../../src/core/model/level.ts'
 import type {
   EtcdMember,
   Liveness,
@@ -158,7 +159,7 @@ export class Site {
           zone: '',
           roles: ['control-plane', 'worker'],
           durable: true,
-          version: '0.1.0',
+          version: announce('0', levelMax),
           k3sVersion: 'v1.36.3+k3s1',
           localNetworks: ['192.168.1.0/24'],
           ...options.facts,

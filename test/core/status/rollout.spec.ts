@@ -1,7 +1,6 @@
 // Proves that every machine says who is next in a roll-out and what that waits for, and what to do where nobody goes on
 // by itself: in the status, in `why`, and in the conditions.
 import { describe, expect, it } from 'vitest'
-import { announce, levelMax } from '../../../src/core/model/level.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { ShownRelease, RolloutSettings } from '../../../src/core/model/rollout.ts'
 import { rolloutOf, writeCheck, writeShown } from '../../../src/core/model/rollout.ts'
@@ -25,7 +24,7 @@ const settings: RolloutSettings = {
 /** Three servers and two workers that have an order; all of them `ready` at first. */
 class Rolling extends Site {
   constructor(change: Partial<RolloutSettings> = {}) {
-    super(5, { controlPlane: 3 }, () => ({ version: announce('0.2.0', levelMax) }))
+    super(5, { controlPlane: 3 })
     for (const id of nodes(5)) this.set(id, { phase: 'k3s-ready' })
     this.born().settle()
     const { generation } = this.certified().plan.header
