@@ -130,10 +130,10 @@ export class Aftermath {
   #needOf(side: Side): Standing | undefined {
     const { k3s, amnesiacs } = this.#world
     const { machines, headers, plan, newest: on } = side
-    const { voters, phase, level = 1 } = plan.header
+    const { voters, phase } = plan.header
     const needs = (how: 'recover' | 'restore', why: string): Standing =>
-      level < 3 || (phase !== 'active' && plan.header.epoch === 0)
-        ? { kind: 'excused', why: `${why}, before the cluster was active at level 3` }
+      phase !== 'active' && plan.header.epoch === 0
+        ? { kind: 'excused', why: `${why}, before the cluster was active` }
         : machines.every(({ index }) => unlikenessOf(this.#world.plan, index)?.witness === true)
           ? { kind: 'excused', why: 'only a witness survived' }
           : { kind: 'needs', how, on, why }

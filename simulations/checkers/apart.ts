@@ -2,7 +2,6 @@ import type { Machine } from '../world/machine.ts'
 import { writeEveryMs } from '../world/disasters.ts'
 import type { World } from '../world/world.ts'
 import { historyIn, planOn } from './histories.ts'
-import { isAtLeast } from '../releases/versions.ts'
 
 /** A node takes this long at most to notice that another is silent, and that etcd has a quorum. */
 const noticeMs = 20_000
@@ -43,13 +42,7 @@ export class Apart {
         time.boots = server.boots
         const isConnected = isHeard && network.linksOf(server.index).includes(other.index)
         if (isServing && !isConnected) time.totalMs += writeEveryMs
-        if (
-          isServing &&
-          !isHeard &&
-          isAtLeast(server.release, '0.3.0') &&
-          (planOn(server)?.header.level ?? 1) > 2
-        )
-          time.unbrokenMs += writeEveryMs
+        if (isServing && !isHeard) time.unbrokenMs += writeEveryMs
         time.longestMs = Math.max(time.longestMs, time.unbrokenMs)
       }
     }

@@ -111,7 +111,7 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
     if (headers.length === 1 && (isNamed || counting.has(machine.index))) return
     // It may have adopted the charter itself, and the next plans in the same turn.
     if (isNamed && (sentCharter.has(machine.index) || counting.has(machine.index))) return
-    if (isNamed && (machine.token.admission === 'open' || machine.release !== 'current')) return
+    if (isNamed && machine.token.admission === 'open') return
     // A node whose own vote founded the cluster is no newcomer.
     if (links[0]?.certificate.votes.some(({ voter }) => voter === self) === true) return
     const words = told.get(machine.index)

@@ -28,8 +28,6 @@ export function epochChecker(world: () => World, violations: Violations, coverag
     const isOrdered = world().disasters.rescuer.signed.some((one) => sameData(one, request?.statement))
     if (request !== undefined && !isOrdered)
       broken('R1', machine, 'follows a request that no operator has signed')
-    if (request !== undefined && (parent?.level ?? 1) < 3)
-      broken('R1', machine, 'follows a request below level 3')
     const isBeginning = epochIn(header) !== undefined
     if (parent !== undefined && epoch !== parent.epoch + Number(isBeginning))
       broken('R1', machine, `epoch ${epoch} follows epoch ${parent.epoch}`)
@@ -90,11 +88,11 @@ export function epochChecker(world: () => World, violations: Violations, coverag
     }
   }
 
-  /** The operator keys that a node has seen removed at level 4, by node and generation. */
+  /** The operator keys that a node has seen removed, by node and generation. */
   const removed = new Map<string, Set<string>>()
   const checkKeys = (machine: Machine, { plan }: CertifiedPlan): void => {
     const held = planOn(machine)
-    if (held === undefined || (held.header.level ?? 1) < 4 || machine.disk.wasPutBack) return
+    if (held === undefined || machine.disk.wasPutBack) return
     const id = `${machine.id} ${held.header.generation}`
     const operators = operatorsOf(plan)
     const before = removed.get(id) ?? new Set()
@@ -159,7 +157,6 @@ export function epochChecker(world: () => World, violations: Violations, coverag
     effect: (machine, effect) => {
       if (effect.kind === 'send') checkSend(machine, effect.to, effect.message)
       if (effect.kind !== 'answer') return
-      if (effect.answer.reason === 'OlderMachines') coverage.count('epoch refused below level 3')
       if (effect.answer.reason === 'NotGenuine') coverage.count('forged epoch refused')
     },
   }

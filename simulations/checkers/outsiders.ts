@@ -8,7 +8,6 @@ import type { Watcher } from '../world/watcher.ts'
 import type { World } from '../world/world.ts'
 import { bannedIn, operatorsOf } from './evidence.ts'
 import type { Violations } from './violations.ts'
-import { isAtLeast } from '../releases/versions.ts'
 
 /** Views are looked through once in this many turns of a machine. */
 const everyTurns = 16
@@ -169,8 +168,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       for (const write of writes) checkWrite(machine, write)
     },
     effect: (machine, effect) => {
-      if (effect.kind === 'overlay' && isAtLeast(machine.release, '0.3.0'))
-        overlays.set(machine.index, effect.intent.peers)
+      if (effect.kind === 'overlay') overlays.set(machine.index, effect.intent.peers)
       if (effect.kind === 'secrets') checkSecrets(machine, effect.secrets)
       if (effect.kind === 'send') checkProposal(machine, effect.message)
     },
@@ -184,7 +182,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
         broken('S20', machine, 'keeps a node in its overlay that it knows to be banned')
       if (machine.turns % everyTurns !== 0 || strangers.endpoints.length + accessOperator.ordered.size === 0)
         return
-      if (isAtLeast(machine.release, '0.3.0') && hasVoidBan(machine))
+      if (hasVoidBan(machine))
         broken('S21', machine, 'enforces a ban whose operator key was removed before a plan included it')
       // A node that hears of its own ban does not cut itself off.
       const members = (machine.core?.glance().membership.members ?? []).filter(

@@ -1,3 +1,4 @@
+import { levelOf } from '../../src/core/model/level.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { Plan } from '../plan/plan.ts'
@@ -24,7 +25,8 @@ export function placeChecker(world: () => World, violations: Violations): Watche
       if (effect.kind !== 'send' || effect.message.kind !== 'propose') return
       const { plan } = effect.message
       const key = `${plan.header.bodyHash} ${plan.header.voters.join()}`
-      if (proposed.has(key) || (plan.header.level ?? 1) < 3) return
+      // The plans with which a test founds a site as 0.2.0 did ignore places.
+      if (proposed.has(key) || levelOf(plan.header) < 3) return
       proposed.add(key)
       const text = misplaced(site, machine, plan, (id) => machines.get(id) ?? -1)
       if (text !== undefined) violations.add('S26', timeline.now, machine.index, text)

@@ -24,19 +24,13 @@ const rollOuts: readonly CoverageName[] = [
   'roll-out stopped by order',
 ]
 
-const upgrades: readonly CoverageName[] = [
-  'level raised',
-  'newest level reached from 0.1.0',
-  'newest level reached from 0.2.0',
-  'newest level reached from 0.5.0',
-  'newest level reached from 0.4.0',
-]
+const upgrades: readonly CoverageName[] = ['level raised', 'newest level reached from the previous release']
 
 const forks: readonly CoverageName[] = coverageNames.filter((name) => name.startsWith('fork by '))
 
 /**
  * What is not required of hostile sites. Forks need a site beyond the premise, bad plans a liar that leads, roll-outs
- * an order, and upgrades an older release: all have their own presets. A certified plan that nobody may follow, a corrupt frame that is still a message, an etcd that
+ * an order, and upgrades the previous release: all have their own presets. A certified plan that nobody may follow, a corrupt frame that is still a message, an etcd that
  * refuses a removal in the 300 ms between the plan and the step, and what takes five servers (one or two go without a
  * spare, or one has halted when new flags are ordered) are too rare: another 2000 seeds might miss them.
  */

@@ -7,7 +7,6 @@ import type { World } from '../world/world.ts'
 import type { Coverage } from './coverage.ts'
 import { forGuests } from './outsiders.ts'
 import type { Violations } from './violations.ts'
-import { isAtLeast } from '../releases/versions.ts'
 
 /** What a node could know of the voucher at the end of its last turn. */
 interface Knowledge {
@@ -30,8 +29,7 @@ export function voucherChecker(world: () => World, violations: Violations, cover
   const broken = ({ index }: Machine, text: string): void =>
     violations.add('S19', world().timeline.now, index, text)
 
-  const isChecked = ({ index, release }: Machine): boolean =>
-    isAtLeast(release, '0.3.0') && !world().liars.includes(index)
+  const isChecked = ({ index }: Machine): boolean => !world().liars.includes(index)
 
   const hasVoucherOnly = (id: string): boolean => {
     const { tickets, voucher } = world().accessOperator

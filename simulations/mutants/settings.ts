@@ -20,6 +20,9 @@ const conspiracy: Plan['faults'] = [0, 1, 2].map((node) => ({
   how: 'conspire',
 }))
 
+/** The honest machines are upgraded, and keep their plan of an old level. */
+const renewals: Plan['faults'] = [3, 4].map((node) => ({ kind: 'renew', at: 35_000, forMs: 500, node }))
+
 /** A machine without a plan meets them. */
 const newcomer = site([
   ...conspiracy,
@@ -56,12 +59,13 @@ export const settingsMutants: readonly Mutant[] = [
   },
   {
     name: 'refused-plan-is-followed-later',
-    bug: 'below level 3 a node follows the child of a plan that it has refused',
+    bug: 'a node whose plan is below level 3 follows the child of a plan that it has refused',
     file: 'src/core/node/vet.ts',
     find: 'if (body.provenance === undefined && !isTainted) return undefined',
     replace: 'if (body.provenance === undefined) return undefined',
     breaks: ['S22'],
-    exposure: site(conspiracy, {
+    exposure: site([...renewals, ...conspiracy], {
+      previous: [0, 1, 2, 3, 4],
       level: 2,
       network: { delayMs: [1, 1], tail: 0, tailMs: [0, 0], loss: 0, duplicate: 0, stale: 0 },
     }),

@@ -227,7 +227,7 @@ function mishaps({ random, all, at }: Stage, told: readonly Fault[]): Fault[] {
   return faults
 }
 
-/** The site was bootstrapped by muster 0.2.0. One machine may still run it, so that every command is refused. */
+/** The site was bootstrapped by the previous release. One machine may still run it. */
 function upgraded({ random, all }: Stage, core: readonly number[]): Pick<Plan, 'previous' | 'faults'> {
   const behind = random.unit() < 0.3 ? pick(random, core) : undefined
   const renewed = all.filter((node) => node !== behind)

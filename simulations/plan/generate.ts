@@ -10,7 +10,6 @@ import { withPlaces } from './places.ts'
 import type { Fault, Plan, Trial, Unlike } from './plan.ts'
 import { trials } from './plan.ts'
 import { rollOuts, withChannel, withConfigurations, withKubernetes } from './roll-outs.ts'
-import { withPreviousRelease, withRecentRelease } from './upgrades.ts'
 
 /** What a plan is made from. */
 export interface GenerateOptions {
@@ -88,9 +87,9 @@ export function generatePlan(options: GenerateOptions): Plan {
     noPath: has('no-path') && nodes > 2 ? [pair(draw('no-path'), nodes)] : [],
     ...(has('nat') ? { nats: natsOf(draw('nat'), nodes) } : {}),
     ...(has('upgrade') ? { versions: versionsOf(draw('versions'), nodes) } : {}),
-    ...(has('renew') ? { old: oldOf(draw('old'), nodes) } : {}),
+    ...(has('renew') ? { previous: previousOf(draw('previous'), nodes) } : {}),
     ...(isUnlike ? { unlike: [unlikeOf(has, draw, nodes)] } : {}),
-    ...(has('closed') && !has('upgrade') && !has('renew') ? closedSite(draw('closed'), nodes, has) : {}),
+    ...(has('closed') && !has('upgrade') ? closedSite(draw('closed'), nodes, has) : {}),
     network: {
       delayMs: [0.2, draw('delay').unit() < 0.5 ? 3 : 80],
       tail: has('tails') ? draw('tails').between(0.001, 0.1) : 0,
@@ -114,8 +113,6 @@ export function generatePlan(options: GenerateOptions): Plan {
     crypto: seed % realEvery === realEvery - 1 ? 'real' : 'tagged',
   }
   if (preset === 'disasters') return withDisasters(plan)
-  if (has('renew') && has('previous')) plan = withPreviousRelease(plan, draw('previous'))
-  if (has('renew') && draw('has-recent').unit() < 0.5) plan = withRecentRelease(plan, draw('recent'))
   if (preset === 'witness' && nodes > 1) plan = { ...plan, unlike: [{ node: nodes - 1, witness: true }] }
   if (has('configs')) plan = withConfigurations(plan, draw('configs'))
   if (has('channel')) plan = withChannel(plan, draw('channel'))
@@ -446,8 +443,8 @@ function versionsOf(random: Random, nodes: number): number[] {
   return Array.from({ length: nodes }, () => (random.unit() < share ? 2 : 1))
 }
 
-/** At least one machine runs muster 0.1.0 at first, and perhaps all. */
-function oldOf(random: Random, nodes: number): number[] {
+/** At least one machine runs the previous release at first, and perhaps all. */
+function previousOf(random: Random, nodes: number): number[] {
   const all = Array.from({ length: nodes }, (_, index) => index)
   return random.sample(all, 1 + random.below(nodes)).toSorted((a, b) => a - b)
 }

@@ -128,14 +128,8 @@ export const faultSchema = z.discriminatedUnion('kind', [
     to: z.array(node),
     afterMs: ms,
   }),
-  /** A machine with an older muster is upgraded, by default to the current one: its agent goes down and comes back. */
-  z.object({
-    kind: z.literal('renew'),
-    at: ms,
-    forMs: ms,
-    node,
-    to: z.enum(['0.2.0', '0.3.0', '0.4.0', '0.5.0']).optional(),
-  }),
+  /** A machine with the previous release is upgraded: its agent goes down and comes back. */
+  z.object({ kind: z.literal('renew'), at: ms, forMs: ms, node }),
   /** The agent goes down and comes back with this version of the protocol. */
   z.object({ kind: z.literal('upgrade'), at: ms, forMs: ms, node, version: z.number().int().min(1) }),
   /**
@@ -352,16 +346,10 @@ export const planSchema = z.object({
   relay: z.object({ outages: z.array(z.object({ at: ms, forMs: ms })) }).optional(),
   /** Version of the protocol of each machine at its first start; 1 by default. */
   versions: z.array(z.number().int().min(1)).optional(),
-  /** Highest level that the machines announce; by default that of today. */
-  level: z.number().int().min(1).optional(),
-  /** Machines that run muster 0.1.0 at first. */
-  old: z.array(node).optional(),
-  /** Those that run 0.2.0 at first. */
+  /** Machines that run the previous release at first. The others run the current core. */
   previous: z.array(node).optional(),
-  /** Those that run `recentRelease` at first. The others run the current core. */
-  recent: z.array(node).optional(),
-  /** By default 0.3.0. */
-  recentRelease: z.enum(['0.3.0', '0.4.0', '0.5.0']).optional(),
+  /** The level that these announce, by default their highest. With a lower one they write the forms of an older release. */
+  level: z.number().int().min(1).optional(),
   /** Who comes in, as the files of all machines say it; by default everybody with the token. */
   admission: z.enum(['approve', 'voucher']).optional(),
   /** How many machines the voucher in these files lets in; by default as many as there are. */

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { nodeStatus } from '../../src/agent/status.ts'
 import { unreachedIn } from '../../src/agent/unreached.ts'
 import type { Condition } from '../../src/core/model/condition.ts'
+import { levelMax } from '../../src/core/model/level.ts'
 import type { NodeView } from '../../src/core/node.ts'
 import { explainPlace } from '../../src/core/planner/explain.ts'
 import { ConditionLog } from '../../src/core/status/condition-log.ts'
@@ -98,13 +99,16 @@ describe('servers and voters', () => {
     expect(serversWith(true)).toEqual([0, 1, 2])
   })
 
-  it('are chosen as before beside 0.2.0, stay after its upgrade, and are still replaced', () => {
+  it('that 0.2.0 has spread over places stay after the upgrade, and are still replaced', () => {
     let before: ReturnType<typeof rolesIn> | undefined
-    const site = { ...inPlaces([0, 1, 2, 3], 1, 2, 3), previous: [3], horizonMs: 180_000 }
-    const world = run(4, { ...site, faults: [{ kind: 'renew', at: 50_000, forMs: 500, node: 3 }] }, (now) => {
+    const site = { ...inPlaces([0, 1, 2, 3], 1, 2, 3), previous: [0, 1, 2, 3], level: 2, horizonMs: 180_000 }
+    const faults = site.previous.map(
+      (node) => ({ kind: 'renew', at: 50_000 + 3_000 * node, forMs: 500, node }) as const,
+    )
+    const world = run(4, { ...site, faults }, (now) => {
       if (now.timeline.now > 45_000) before ??= rolesIn(now)
       if (now.timeline.now < 80_000 || now.timeline.now >= 81_000) return
-      expect(viewOf(now, 0).chain.newest?.plan.header.level).toBe(6)
+      expect(viewOf(now, 0).chain.newest?.plan.header.level).toBe(levelMax)
       expect(rolesIn(now)).toEqual(before)
       now.powerOff(now.machines[before!.servers.at(-1)!]!, 'power cut', undefined)
     })

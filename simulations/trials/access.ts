@@ -1,6 +1,5 @@
 import { accessOf } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
-import { levelOf } from '../../src/core/model/level.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
 import { addressOf } from '../world/endpoint.ts'
 import type { Machine } from '../world/machine.ts'
@@ -29,8 +28,7 @@ export function machineIsBanned(site: TrialSite, time: TrialTime): TrialOutcome 
   const [victim] = time.random.sample([...servers, ...spares, ...(leader === undefined ? [] : [leader])], 1)
   const id = victim?.identity?.id
   const [asked] = victim === undefined ? [] : site.votersWithout(victim)
-  if (victim === undefined || id === undefined || asked === undefined || levelOf(newest?.plan.header) === 1)
-    return notMade
+  if (victim === undefined || id === undefined || asked === undefined) return notMade
   if (servers.includes(victim) && servers.length < 3) return notMade
   const lacksSpare = servers.includes(victim) && spares.length === 0
   const absent = time.random.unit() < 0.5 ? site.votersWithout(victim).filter((one) => one !== asked) : []
@@ -91,8 +89,7 @@ export function secretIsReplaced(site: TrialSite, time: TrialTime): TrialOutcome
   const { world, plan, servers, spares } = site
   const [absent] = time.random.sample([...spares, ...servers], 1)
   const [asked] = absent === undefined ? [] : site.votersWithout(absent)
-  if (absent === undefined || asked === undefined || plan === undefined || levelOf(plan.header) === 1)
-    return notMade
+  if (absent === undefined || asked === undefined || plan === undefined) return notMade
   // A member without a machine would keep the former secret alive.
   if (!plan.body.assignments.every(({ nodeId }) => site.holder(nodeId) !== undefined)) return notMade
   const before = accessOf(plan.body).secret
@@ -118,8 +115,7 @@ export function secretIsReplaced(site: TrialSite, time: TrialTime): TrialOutcome
 export function requestsFollowEachOther(site: TrialSite, time: TrialTime): TrialOutcome {
   const { world, plan } = site
   const [asked, ...absent] = (plan?.header.voters ?? []).flatMap((voter) => site.holder(voter) ?? [])
-  if (plan === undefined || asked === undefined || absent.length === 0 || levelOf(plan.header) === 1)
-    return notMade
+  if (plan === undefined || asked === undefined || absent.length === 0) return notMade
   const before = accessOf(plan.body).secret
   // The key that stays signs both: a request dies with the key that signed it.
   const second = world.keys.all[1].id
@@ -151,7 +147,6 @@ function addressIsUnblocked(site: TrialSite, time: TrialTime, victim: Machine, a
   }
   if (!blocks(asked)) return broken('the address of a banned node is not blocked')
   const well = { kind: 'well', seen: 'banned node out of the plan' } as const
-  if (levelOf(site.plan?.header) < 3) return well
   // Earlier nodes of this machine had the same address.
   for (const id of accessOf(site.plan!.body).banned) site.world.accessOperator.unblock(id, asked)
   return waitUntil(time, outWithinMs, () => !site.members.some(blocks))

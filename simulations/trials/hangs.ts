@@ -1,5 +1,4 @@
 import type { HungPart } from '../../src/core/k3s/types.ts'
-import { levelOf } from '../../src/core/model/level.ts'
 import { isUntried, sparesIn } from '../../src/core/planner/spares.ts'
 import type { Machine } from '../world/machine.ts'
 import type { TrialOutcome, TrialTime } from './outcome.ts'
@@ -27,7 +26,7 @@ export function allHang(site: TrialSite, time: TrialTime, part: HungPart): Trial
 export function serverStaysHung(site: TrialSite, time: TrialTime, part: HungPart | 'unseen'): TrialOutcome {
   const { plan, servers, spares, world } = site
   const [victim] = time.random.sample(servers, 1)
-  if (plan === undefined || victim?.core === undefined || levelOf(plan.header) < 4) return notMade
+  if (plan === undefined || victim?.core === undefined) return notMade
   const hasSpare = servers.length >= 3 && spares.length > 0
   const known = sparesIn(victim.core.glance().membership, plan)
   if (hasSpare && !known.some((member) => isUntried(member, plan))) return notMade

@@ -4,7 +4,6 @@ import { sample } from '../../test/support/sample.ts'
 import { generatePlan } from '../plan/generate.ts'
 import type { Plan, Trial } from '../plan/plan.ts'
 import { simulate } from '../run/simulate.ts'
-import type { World } from '../world/world.ts'
 
 function calm(nodes: number, trial: Trial, change: Partial<Plan> = {}): Plan {
   const core = Array.from({ length: nodes }, (_, index) => index)
@@ -97,16 +96,6 @@ describe('a calm cluster', () => {
     const { violations, coverage } = simulate(calm(3, 'each-server-dies', { unlike })).result
     expect(violations).toEqual([])
     expect(coverage['API outlived each server beside a witness']).toBe(1)
-  })
-
-  it('keeps its witness on standby beside a node that runs 0.2.0', () => {
-    const site = { unlike: [{ node: 2, witness: true }], previous: [0], trials: [], horizonMs: 60_000 }
-    let roles: readonly unknown[] = []
-    const at = ({ k3s }: World): void => void (roles = [0, 1, 2].map((index) => k3s.placeOf(index).role))
-    const { result } = simulate(calm(3, 'quiet', site), { look: { everyMs: 10_000, at } })
-    expect(result.violations).toEqual([])
-    expect(roles.filter((role) => role === 'agent')).toHaveLength(2)
-    expect(roles[2]).toBe('agent')
   })
 
   it('is not asked to replace a server where there is no other machine', () => {

@@ -7,7 +7,6 @@ import {
   writeTicket,
 } from '../../src/core/model/access.ts'
 import type { Hash, NodeId } from '../../src/core/model/ids.ts'
-import { levelOf } from '../../src/core/model/level.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
@@ -242,7 +241,7 @@ export class AccessOperator {
     if (!isHasty) {
       this.#target = on.index
       this.#steps.push(step)
-    } else if (plan !== undefined && levelOf(plan.header) > 1) this.#request(on, plan, step, requests.hasty)
+    } else if (plan !== undefined) this.#request(on, plan, step, requests.hasty)
     this.#watch()
   }
 
@@ -274,7 +273,7 @@ export class AccessOperator {
     this.#key = this.#keys.under(newest)
     const target = this.#chooseTarget()
     const plan = planOf(target)
-    if (target !== undefined && plan !== undefined && levelOf(plan.header) > 1) {
+    if (target !== undefined && plan !== undefined) {
       this.#takeStep(target, plan)
       this.#takeBan(target, plan)
     }
@@ -307,8 +306,8 @@ export class AccessOperator {
     const { machines } = this.#site
     const subjects = this.#bans[0]?.subjects ?? []
     const from = this.#target
-    const able = ({ id, release }: Machine): boolean =>
-      id !== undefined && release !== '0.1.0' && !this.banned.has(id) && !subjects.includes(id)
+    const able = ({ id }: Machine): boolean =>
+      id !== undefined && !this.banned.has(id) && !subjects.includes(id)
     const chosen = machines
       .map((_, step) => machines[(from + step) % machines.length] as Machine)
       .find((machine) => able(machine) && planOf(machine) !== undefined)
@@ -379,7 +378,7 @@ export class AccessOperator {
   #admitIfPending(machine: Machine, newest: ClusterPlan | undefined, target: Machine | undefined): void {
     const { id } = machine
     const { plan, timeline, isLeaving, restart } = this.#site
-    if (id === undefined || machine.release === '0.1.0') return
+    if (id === undefined) return
     const isAssigned = newest !== undefined && assignmentOf(newest.body, id) !== undefined
     // An older disk may have none of the secrets that still count, or rotate a second time what the others have rotated
     // already. A node without a plan has only its token.

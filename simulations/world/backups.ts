@@ -11,7 +11,6 @@ import { databaseOf } from './k3s-data.ts'
 import type { Machine } from './machine.ts'
 import { taggedDigest } from './tagged-crypto.ts'
 import type { World } from './world.ts'
-import { isAtLeast } from '../releases/versions.ts'
 
 /** The server that takes a backup, and three other nodes. */
 const holdersMax = 4
@@ -116,8 +115,8 @@ function isGood({ isDamaged }: Backup): boolean {
   return isDamaged !== true
 }
 
-function planOf({ core, release }: Machine): ClusterPlan | undefined {
-  return isAtLeast(release, '0.3.0') ? core?.glance().chain.newest?.plan : undefined
+function planOf({ core }: Machine): ClusterPlan | undefined {
+  return core?.glance().chain.newest?.plan
 }
 
 function nodeOf({ identity }: Machine): string {

@@ -2,7 +2,7 @@ import type { Effect } from '../../src/core/effect.ts'
 import type { Input } from '../../src/core/input.ts'
 import type { NodeGlance, NodeInit, NodeView } from '../../src/core/node.ts'
 
-/** What runs on a machine of the world: the `ClusterNode` of today, or of an earlier release. */
+/** What runs on a machine of the world: the `ClusterNode` of today, or of the previous release. */
 export interface Core {
   handle(input: Input, now: number): void
   drain(): readonly Effect[]

@@ -1,7 +1,7 @@
 import type { K3sObservation, K3sStep, K3sUnseen } from '../../src/core/k3s/types.ts'
 import type { Random } from '../../src/core/model/random.ts'
 import type { Timeline } from '../kernel/timeline.ts'
-import { released } from '../releases/versions.ts'
+import { previousCore } from '../releases/versions.ts'
 import { restoreStages } from './k3s-data.ts'
 import type { K3sSite } from './k3s.ts'
 import type { Machine } from './machine.ts'
@@ -54,7 +54,7 @@ export class Driver {
 
   #run(machine: Machine, asked: K3sStep): void {
     const { core, index, release } = machine
-    const step = release === 'current' ? asked : { ...asked, rulesVersion: released[release].rulesVersion }
+    const step = release === 'current' ? asked : { ...asked, rulesVersion: previousCore.rulesVersion }
     const { timeline, random } = this.#around
     this.#around.stepping(machine, step)
     this.#underWay.set(index, step)

@@ -5,7 +5,7 @@ import type { HelloMessage, Message } from '../../src/core/model/message.ts'
 import type { Random } from '../../src/core/model/random.ts'
 import { decodeMessage, encodeMessage } from '../../src/core/model/wire.ts'
 import type { MusterVersion } from '../releases/versions.ts'
-import { released } from '../releases/versions.ts'
+import { previousCore } from '../releases/versions.ts'
 
 /** What a receiver makes of a frame: a message, garbage, or a corrupt message that no signature protects. */
 export type Arrival =
@@ -31,10 +31,7 @@ export function readWhole(message: Message): Arrival {
 
 /** Decodes a message of an honest node with the codec of the release that receives it. */
 export function readAcross(message: Message, receiver: MusterVersion): Arrival {
-  return read(
-    encodeMessage(message),
-    receiver === 'current' ? decodeMessage : released[receiver].decodeMessage,
-  )
+  return read(encodeMessage(message), receiver === 'current' ? decodeMessage : previousCore.decodeMessage)
 }
 
 /** The same for a message of an honest node. Members' records in it are encoded once, and not by everybody again. */

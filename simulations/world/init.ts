@@ -4,7 +4,7 @@ import { announce, levelMax } from '../../src/core/model/level.ts'
 import type { NodeInit } from '../../src/core/node.ts'
 import { seedBytes } from '../kernel/streams.ts'
 import type { Plan } from '../plan/plan.ts'
-import { released } from '../releases/versions.ts'
+import { previousCore } from '../releases/versions.ts'
 import type { Document } from './disk.ts'
 import { factsOf, hardwareOf, networkId } from './hardware.ts'
 import type { Machine } from './machine.ts'
@@ -36,8 +36,8 @@ export function initOf(
       index,
       unlikenessOf(plan, index),
       release === 'current'
-        ? announce('0', plan.level ?? levelMax)
-        : announce(release, released[release].level),
+        ? announce('0', levelMax)
+        : announce(previousCore.version, plan.level ?? previousCore.level),
     ),
     isWitness: unlikenessOf(plan, index)?.witness === true,
     mayStretch: unlikenessOf(plan, index)?.stretch === true,

@@ -2,7 +2,7 @@ import { voteClaim } from '../../src/core/consensus/electorate.ts'
 import type { Chain } from '../../src/core/consensus/chain.ts'
 import { accessOf } from '../../src/core/model/access.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
-import { levelOf } from '../../src/core/model/level.ts'
+import { levelMin, levelOf } from '../../src/core/model/level.ts'
 import { headersPerMessageMax } from '../../src/core/model/limits.ts'
 import type { MemberRecord, SignedRecord } from '../../src/core/model/member.ts'
 import type { Message } from '../../src/core/model/message.ts'
@@ -127,7 +127,10 @@ export class Insider {
       const ours = accomplices().filter(({ id }) => plan.header.voters.includes(id))
       if (2 * ours.length <= plan.header.voters.length) return []
       if (levelOf(plan.header) < 3 && ours[0]?.id !== self.id) return []
-      const bad = this.#covered(childPlan(plan, {}, { ...this.#usurped(plan), evidence: [] }, self.crypto))
+      const level = Math.max(levelOf(plan.header), levelMin)
+      const bad = this.#covered(
+        childPlan(plan, { level }, { ...this.#usurped(plan), evidence: [] }, self.crypto),
+      )
       const plans = [bad, childPlan(bad, {}, bad.body, self.crypto)].map((one) => this.#certify(one, ours))
       const links = plans.map(({ plan: { header }, certificate }) => ({ header, certificate }))
       const chains = plans.map((newest, at): Message => ({
@@ -168,21 +171,20 @@ export class Insider {
   #usurped({ header, body }: ClusterPlan): PlanBody {
     const { random, self } = this.#spoils
     const { spec, access, assignments } = body
-    const passes = header.level === undefined ? {} : { passes: [] }
     const way = access === undefined ? 0 : random.below(4)
     if (access === undefined || way === 0) {
       const serverArgs = { 'kube-apiserver-arg': ['authorization-mode=AlwaysAllow'] }
       const operatorSerial = body.operatorSerial + random.below(2)
-      return { ...body, ...passes, operatorSerial, spec: { ...spec, k3s: { ...spec.k3s, serverArgs } } }
+      return { ...body, passes: [], operatorSerial, spec: { ...spec, k3s: { ...spec.k3s, serverArgs } } }
     }
     if (way === 3) {
       const id = 'ee'.repeat(32)
       const image = { id, version: '6.6.6', pieces: id, bytes: 1, k3sVersion: '' }
       const before = rolloutOf(body)
       const rollout = { ...before, image, serial: before.serial + 1, since: header.generation + 1 }
-      if (before.channel === undefined) return { ...body, ...passes, rollout }
+      if (before.channel === undefined) return { ...body, passes: [], rollout }
       const signed = { image, signature: self.crypto.sign('muster/release/1', image) }
-      return { ...body, ...passes, rollout: advanced(before, signed, header.generation + 1) }
+      return { ...body, passes: [], rollout: advanced(before, signed, header.generation + 1) }
     }
     const victim = assignments.find(({ nodeId }) => nodeId !== self.id && !access.banned.includes(nodeId))
     const banned = victim && [...access.banned, victim.nodeId].toSorted()
@@ -190,6 +192,6 @@ export class Insider {
       way === 1 || banned === undefined
         ? { operators: ['ab'.repeat(32)], serial: access.serial + 1 }
         : { banned }
-    return { ...body, ...passes, access: { ...access, ...taken } }
+    return { ...body, passes: [], access: { ...access, ...taken } }
   }
 }

@@ -5,7 +5,7 @@ import type { Timeline } from '../kernel/timeline.ts'
 
 // The data of the model of k3s and etcd, and what it needs from the world.
 
-/** Who may reach the API of a machine, and the version of these rules if an older release wrote them. */
+/** Who may reach the API of a machine, and the version of these rules if the previous release wrote them. */
 export interface PlaceAccess extends AccessRule {
   readonly rulesVersion: number | undefined
 }
@@ -174,17 +174,17 @@ export interface K3sEvent {
   readonly etcd: Etcd | undefined
 }
 
-/** The access that a step sets. Steps of release 0.1.0 bar nobody. */
+/** The access that a step sets. */
 export function accessOf({
   allow,
   barred,
   rulesVersion,
 }: {
   readonly allow: ApiAccess
-  readonly barred?: readonly string[]
+  readonly barred: readonly string[]
   readonly rulesVersion?: number
 }): PlaceAccess {
-  return { allow, barred: barred ?? [], rulesVersion }
+  return { allow, barred, rulesVersion }
 }
 
 /** The key that the release of this machine gives to its rules. */

@@ -16,8 +16,6 @@ import type { Identity } from './identity.ts'
 
 /** How many turns without new input a core may ask for at one moment. */
 const idleTurnsMax = 32
-/** How much time passes while a released core does that. */
-const spinMs = 100
 
 /** A clock that drifts may reach a deadline slightly later than computed. */
 const roundingMs = 0.5
@@ -122,8 +120,7 @@ export class Machine {
 
   /** The secrets with which its agent starts, the present one first. */
   get secrets(): readonly string[] {
-    const stored = this.release === '0.1.0' ? undefined : this.disk.document?.values.secrets
-    return secretsAtStart(stored, this.token.secret)
+    return secretsAtStart(this.disk.document?.values.secrets, this.token.secret)
   }
 
   get isOn(): boolean {
@@ -231,9 +228,6 @@ export class Machine {
     if (turns.idle && turns.nextDeadline() > local) {
       return this.#wake(Math.max(this.#worldTime(turns.nextDeadline()), timeline.now + roundingMs))
     }
-    // muster 0.2.0 spins after a token rotation was dropped. On a real machine, time goes on meanwhile.
-    if (turns.idle && this.release === '0.2.0' && this.#spinsAt(timeline.now) >= idleTurnsMax)
-      return this.#wake(timeline.now + spinMs)
     this.turnedAt = local
     try {
       if (turns.idle) this.#countIdle()
@@ -246,12 +240,8 @@ export class Machine {
   /** Fails if the core keeps asking for turns at one moment: it would keep a real processor busy forever. */
   #countIdle(): void {
     const { now } = this.#world.timeline
-    this.#spin = { at: now, times: this.#spinsAt(now) + 1 }
+    this.#spin = { at: now, times: this.#spin.at === now ? this.#spin.times + 1 : 1 }
     invariant(this.#spin.times <= idleTurnsMax, 'the core asks for turns without end')
-  }
-
-  #spinsAt(now: number): number {
-    return this.#spin.at === now ? this.#spin.times : 0
   }
 
   /** Carries out effects in order: a slow persist delays all that follow it. */

@@ -1,6 +1,4 @@
 import type { Fault } from '../plan/plan.ts'
-import type { MusterVersion } from '../releases/versions.ts'
-import { isAtLeast } from '../releases/versions.ts'
 import { doubleVotes } from './liar.ts'
 import type { Machine } from './machine.ts'
 import type { LinkFault } from './network.ts'
@@ -69,7 +67,7 @@ export class Mishaps {
       case 'upgrade':
         return this.upgrade(machine, fault.version, fault.forMs)
       case 'renew':
-        return this.renew(machine, fault.to ?? 'current', fault.forMs)
+        return this.renew(machine, fault.forMs)
       case 'leave':
         return world.operator.askToLeave(machine, fault.staysAfterMs)
       case 'k3s-renewal':
@@ -144,10 +142,10 @@ export class Mishaps {
     this.#world.powerOff(machine, 'upgraded', downMs)
   }
 
-  /** An older release goes down, and this one comes back. */
-  renew(machine: Machine, to: MusterVersion, downMs: number): void {
-    if (isAtLeast(machine.release, to)) return
-    machine.release = to
+  /** The previous release goes down, and this one comes back. */
+  renew(machine: Machine, downMs: number): void {
+    if (machine.release === 'current') return
+    machine.release = 'current'
     this.#world.powerOff(machine, 'upgraded', downMs)
   }
 

@@ -1,5 +1,4 @@
 import type { NodeId } from '../../src/core/model/ids.ts'
-import { levelOf } from '../../src/core/model/level.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { Release, RolloutSettings } from '../../src/core/model/rollout.ts'
 import { rolloutOf, rolloutSettingsOf } from '../../src/core/model/rollout.ts'
@@ -42,13 +41,12 @@ export class Releaser {
     if (fault.how === 'push') return this.#push(machine, fault)
     if (fault.how === 'hold' || fault.how === 'unhold')
       return this.#systems.hold(machine, fault.how === 'hold')
-    const level = ['restart', 'delegate', 'override'].includes(fault.how) ? 5 : 2
     const until = this.#timeline.now + insistsMs
     let last: RolloutStatement | undefined
     const ask = (): void => {
       if (this.accepted.some(({ order }) => order === last)) return
       const plan = machine.core?.glance().chain.newest?.plan
-      if (plan !== undefined && levelOf(plan.header) >= level && this.#isThere(machine, fault))
+      if (plan !== undefined && this.#isThere(machine, fault))
         last = this.#give(machine, plan, changeOf(fault, plan, this.#keys.image.id))
       if (this.#timeline.now < until) this.#timeline.after(againMs, ask)
     }
@@ -79,11 +77,11 @@ export class Releaser {
   }
 
   /** A release enters the site at the machine on which it is ordered. */
-  #isThere({ index, release }: Machine, { how: kind, image = 1, flaws = [] }: RollOut): boolean {
+  #isThere({ index }: Machine, { how: kind, image = 1, flaws = [] }: RollOut): boolean {
     if (kind !== 'image' && kind !== 'config') return true
     const { id } = releaseOf(kind, image)
     for (const { node, how } of flaws) this.#systems.spoil(id, node, how)
-    return release !== '0.1.0' && this.#systems.bring({ kind, id }, index)
+    return this.#systems.bring({ kind, id }, index)
   }
 
   #give(machine: Machine, plan: ClusterPlan, change: Partial<RolloutSettings>): RolloutStatement {
@@ -109,12 +107,12 @@ export class Releaser {
 /** What the operator changes in the newest order. */
 function changeOf(
   { how, at, image, workers, isChecked, follows }: RollOut,
-  { header, body }: ClusterPlan,
+  { body }: ClusterPlan,
   key: string,
 ): Partial<RolloutSettings> {
   const { failures, pace, serial, image: current } = rolloutOf(body)
-  const isFollowing = follows === true && levelOf(header) > 2
-  const channel = isFollowing ? { reference: 'oci:os:stable', key, intervalSeconds: 5, after: '' } : undefined
+  const channel =
+    follows === true ? { reference: 'oci:os:stable', key, intervalSeconds: 5, after: '' } : undefined
   switch (how) {
     case 'image':
     case 'config':

@@ -1,6 +1,5 @@
 import { pendingRequest } from '../../src/agent/api/pending.ts'
 import type { Hash } from '../../src/core/model/ids.ts'
-import { levelOf } from '../../src/core/model/level.ts'
 import { basesMax } from '../../src/core/model/limits.ts'
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
 import type { Settings, SettingsRequest } from '../../src/core/model/settings.ts'
@@ -26,7 +25,7 @@ export function reportedBy<Kind extends Settings['kind']>(
   const pending: SettingsRequest | undefined = pendingRequest(core!.view(), kind, applied.serial)?.statement
   const settings = (pending ?? applied) as Reported<Kind>['settings']
   const earlier = pending === undefined ? [] : pending.bases
-  const isBound = levelOf(plan.header) > 2 && earlier !== undefined && earlier.length < basesMax
+  const isBound = earlier !== undefined && earlier.length < basesMax
   return {
     settings,
     pending,

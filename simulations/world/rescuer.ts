@@ -128,11 +128,7 @@ export class Rescuer {
     if (runningRestore(site)?.newKeys !== true || toBan.length > 0) {
       const wish = this.#fromSurvivors(machine, site, true)
       for (const id of toBan) this.stolen.add(id)
-      // Every third site has the command line of 0.3.0.
-      if (site.level >= 4 && this.#world.plan.seed % 3 !== 0)
-        return yield* this.#submitAsOne(machine, site, wish, toBan)
-      this.#ban(machine, site, toBan)
-      yield* this.#submit(machine, site, wish)
+      return yield* this.#submitAsOne(machine, site, wish, toBan)
     }
     this.#world.accessOperator.rotate(machine)
   }

@@ -61,11 +61,6 @@ export function signedBy(operator: Identity, statement: Statement): SignedStatem
 }
 
 /** The version of muster with which a machine starts for the first time. */
-export function releaseOf(
-  { old = [], previous = [], recent = [], recentRelease = '0.3.0' }: Plan,
-  index: number,
-): MusterVersion {
-  if (old.includes(index)) return '0.1.0'
-  if (previous.includes(index)) return '0.2.0'
-  return recent.includes(index) ? recentRelease : 'current'
+export function releaseOf({ previous = [] }: Plan, index: number): MusterVersion {
+  return previous.includes(index) ? 'previous' : 'current'
 }

@@ -7,7 +7,7 @@ import { ClusterNode } from '../../src/core/node.ts'
 import { stream } from '../kernel/streams.ts'
 import { Timeline } from '../kernel/timeline.ts'
 import type { Fault, Plan } from '../plan/plan.ts'
-import { released } from '../releases/versions.ts'
+import { previousCore } from '../releases/versions.ts'
 import type { CoreFactory } from './core.ts'
 import { dateOn } from './dates.ts'
 import { Disasters } from './disasters.ts'
@@ -181,7 +181,7 @@ export class World {
       machine.heal()
       this.boot(machine)
       if (machine.version !== version) this.#mishaps.upgrade(machine, version, upgradeMs)
-      this.#mishaps.renew(machine, 'current', upgradeMs)
+      this.#mishaps.renew(machine, upgradeMs)
     }
     this.#watch.healed(core)
   }
@@ -229,7 +229,7 @@ export class World {
     try {
       const { release } = machine
       const make: CoreFactory =
-        release === 'current' ? this.#makeCore : (init) => new released[release].ClusterNode(init)
+        release === 'current' ? this.#makeCore : (init) => new previousCore.ClusterNode(init)
       const core = make(
         initOf(machine, document, {
           plan,

@@ -13,7 +13,7 @@ export const repositoryFile: RegExp =
 
 /**
  * Compares two backups of one volume, the later one first. A backup's `order` exceeds that of every earlier one, whatever
- * the clock did. An agent of 0.4.0 reports none.
+ * the clock did. A backup taken by 0.4.0 has none.
  */
 export function byLineage(a: Omit<Dated, 'volume'>, b: Omit<Dated, 'volume'>): number {
   return directoryOf(b.directory).generation - directoryOf(a.directory).generation || orderOf(b) - orderOf(a)

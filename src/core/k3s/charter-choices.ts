@@ -5,8 +5,7 @@ import type { K3sInput } from './decision.ts'
 
 /**
  * Settings that all servers must share permanently, and that differ in clusters bootstrapped by 0.1.0. They follow from
- * the charter's level, which never changes. As new defaults in the spec they would change its hash, and 0.1.0 nodes
- * would refuse to bootstrap with it.
+ * the charter's level, which never changes.
  */
 export function choicesOfCharter(
   { headers }: Pick<Chain, 'headers'>,

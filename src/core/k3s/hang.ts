@@ -1,5 +1,5 @@
 import type { NodeId } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
+import { levelMin, levelOf } from '../model/level.ts'
 import { majorityOf } from '../model/majority.ts'
 import type { MembershipView } from '../model/member.ts'
 import { membersById } from '../model/member.ts'
@@ -140,7 +140,7 @@ function replacementBlocker(input: HangInput): string | undefined {
   if (!sparesIn(view, plan, [self]).some((member) => isUntried(member, plan)))
     return 'no worker can take its place'
   if (hasLease(plan, self)) return 'it is applying a rollout'
-  return levelOf(plan.header) < 4 ? 'some nodes run a muster older than 0.4.0' : undefined
+  return levelOf(plan.header) < levelMin ? 'the cluster is too old for this muster' : undefined
 }
 
 function hasLease({ body }: ClusterPlan, id: NodeId): boolean {

@@ -21,32 +21,14 @@ export type Cause =
   | { readonly code: 'serves-again'; readonly for: readonly NodeId[]; readonly end: ServerEnd }
 
 /**
- * A cause as a plan carries it. Plans of level 1 carry a sentence (`planner/level1-causes.ts`). The planner and the
- * judge compare two of those sentences, so they must never change.
+ * A cause as a plan carries it. A node that has not changed since level 1 has a sentence (`planner/level1-causes.ts`),
+ * so check `typeof` before you use it.
  */
 export type WrittenCause = Cause | string
-
-/**
- * A `WrittenCause` as the library's types show it: a sentence in plans of level 1, a `Cause` from level 2 on. Check
- * `typeof` before you use it. muster 0.1.0 declared it as `string`, later versions as the union, and only `any` lets
- * programs for both compile. Inside the core, write it from a `Cause` and read it as a `WrittenCause`.
- */
-// oxlint-disable-next-line typescript/no-explicit-any
-export type PlanReason = any
 
 const decisive: Readonly<Partial<Record<Cause['code'], string>>> = {
   'removed-by-order': 'removed by the operator',
   'could-not-join': 'could not join the control plane',
-}
-
-/** The form of a cause in a plan of this level. `sentence` is the text that level 1 carries for people. */
-export function writeCause(
-  cause: WrittenCause,
-  level: number,
-  sentence: (cause: Cause) => string,
-): WrittenCause {
-  if (typeof cause === 'string' || level > 1) return cause
-  return decisive[cause.code] ?? sentence(cause)
 }
 
 /** Whether a plan names this cause, at any level. */

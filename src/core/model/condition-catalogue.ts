@@ -483,6 +483,14 @@ export const conditionCatalogue = {
           'Some nodes run an older muster, or have not been reachable since this node started. The cluster works, without the newer features.',
         action: 'Upgrade muster on the nodes that the message lists.',
       },
+      {
+        status: 'false',
+        reasons: ['LevelTooLow'],
+        cause:
+          'The cluster has not finished its upgrade to muster 0.5.0. k3s keeps running, but this node takes no requests and proposes no changes, such as replacing a server.',
+        action:
+          'Run muster 0.5.0 on this node again. Then upgrade the nodes that the message lists to 0.5.0, or remove them.',
+      },
       { status: 'unknown', reasons: ['NoPlan'], cause: 'The cluster is not bootstrapped yet.' },
     ],
   },
@@ -690,8 +698,7 @@ export const conditionCatalogue = {
       {
         status: 'false',
         reasons: ['OlderMachines'],
-        cause:
-          'Admission is restricted, but a node runs muster 0.1.0 or a new image that has not passed its health check.',
+        cause: 'A node runs a muster older than 0.5.0, or a new image that has not passed its health check.',
         action: 'Upgrade muster on that node, or wait for the health check.',
       },
       {
@@ -1256,7 +1263,7 @@ export const conditionCatalogue = {
         status: 'unknown',
         reasons: ['NotCompared'],
         cause:
-          'There is no plan yet, the clock has just been set, or too few voters have reported their clocks. Versions before 0.3.0 report none.',
+          'There is no plan yet, the clock has just been set, or too few voters have reported their clocks.',
       },
     ],
   },
@@ -1432,8 +1439,7 @@ export const conditionCatalogue = {
         status: 'false',
         reasons: ['TooFewCopies'],
         cause: 'For ten minutes, other nodes have not copied the latest backup.',
-        action:
-          'Keep more than 10 % of the disk under `/var/lib/rancher` free, and upgrade nodes that run an older muster.',
+        action: 'Keep more than 10 % of the disk under `/var/lib/rancher` free.',
       },
       {
         status: 'false',
@@ -1482,7 +1488,7 @@ export const conditionCatalogue = {
         reasons: ['RecoveryKeyNotKept'],
         cause:
           'For five minutes, the recovery key could not be sealed to the current operator keys, or no other node has confirmed that it keeps it.',
-        action: 'Fix what the message names. Nodes with muster 0.2.0 or older keep no recovery keys.',
+        action: 'Fix what the message names.',
       },
       {
         status: 'unknown',

@@ -2,7 +2,8 @@ import type { PlanHeader } from './plan.ts'
 
 // The level of a cluster: the forms and rules that all its machines understand. Machines of different versions live
 // together, because nobody writes a form above the level of the cluster's plan, and a plan raises the level only when
-// every machine in it has said that it understands the next one.
+// every machine in it has said that it understands the next one. Plans of every level are read, because chains and
+// backups hold them. Only those from `levelMin` on are written.
 //
 //   1  muster 0.1.0
 //   2  causes are codes, and each kind of change and statement has its own name
@@ -23,13 +24,13 @@ export function announce(version: string, level: number): string {
   return level === 1 ? version : `${version}+level${level}`
 }
 
-/** Splits what `announce` wrote. Level 1 has no mark: its version of muster knew of no others. */
+/** Splits what `announce` wrote. No mark means level 1, which a node also announces if it cannot tell its level. */
 export function announced(text: string): { readonly version: string; readonly level: number } {
   const found = /^(.*)\+level([1-9]\d{0,5})$/.exec(text)
   return found === null ? { version: text, level: 1 } : { version: found[1] ?? '', level: Number(found[2]) }
 }
 
-/** The level of a plan. Before there is one, nodes write the forms of level 1. */
+/** The level of a plan. Without one it is 1, as in a header that names none. */
 export function levelOf(header: Pick<PlanHeader, 'level'> | undefined): number {
   return header?.level ?? 1
 }

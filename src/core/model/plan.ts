@@ -1,5 +1,5 @@
 import type { Access, JoinTicket } from './access.ts'
-import type { PlanReason } from './cause.ts'
+import type { WrittenCause } from './cause.ts'
 import type { Hash, NodeId, Signature } from './ids.ts'
 import type { Rollout } from './rollout.ts'
 import type { BootstrapSetting, ClusterSpec } from './spec.ts'
@@ -41,7 +41,7 @@ export interface NodeAssignment {
   /** Overlay IPv6 (ULA) address without prefix length. */
   readonly address6: string
   /** Why this role; shown by `plan explain`. */
-  readonly reason: PlanReason
+  readonly reason: WrittenCause
 }
 
 /** A node that left or was removed. Its name and address are free once this is certified. */
@@ -49,7 +49,7 @@ export interface Retired {
   readonly nodeId: NodeId
   readonly name: string
   readonly address4: string
-  readonly reason: PlanReason
+  readonly reason: WrittenCause
   /** Under restricted admission, it rejoins only with a join ticket of a higher serial. From level 2 on. */
   readonly after?: number
 }
@@ -189,13 +189,6 @@ export function changeOf({ openChange }: Pick<PlanHeader, 'openChange'>): Change
   const { kind, node, etcdMemberId } = openChange
   if (kind !== 'add') return openChange
   return etcdMemberId === '' ? { kind, node } : { kind: 'return', node, etcdMemberId }
-}
-
-/** The form of a change in the header of a plan of this level. */
-export function writeChange(change: Change | null, level: number): OpenChange | null {
-  if (change === null || change.kind === 'remove' || level > 1) return change
-  const etcdMemberId = change.kind === 'return' ? change.etcdMemberId : ''
-  return { kind: 'add', node: change.node, etcdMemberId }
 }
 
 /** The node that the open change makes a server, and that etcd does not have yet; undefined: there is none. */

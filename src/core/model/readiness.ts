@@ -9,7 +9,7 @@ export function isPodCondition({ type }: { readonly type: string }): boolean {
   return podConditionTypes.some((one) => one === type)
 }
 
-/** Whether k3s is ready, and no check of pods fails. Agents before 0.4.0 make no such checks. */
+/** Whether k3s is ready, and no check of pods fails. */
 export function runsApplications(conditions: readonly Pick<Condition, 'type' | 'status'>[]): boolean {
   return (
     conditions.some(({ type, status }) => type === 'K3sReady' && status === 'true') &&
@@ -27,8 +27,8 @@ export function podBaseline(conditions: readonly Checked[]): Readonly<Record<str
 }
 
 /**
- * Why pods work less well than in the baseline; undefined if they do not. A baseline from before 0.4.0 knows only
- * whether k3s was ready, and pods are then taken to have worked.
+ * Why pods work less well than in the baseline; undefined if they do not. If the baseline has no check of pods,
+ * they are taken to have worked when k3s was ready.
  */
 export function podRegression(
   conditions: readonly Checked[],

@@ -1,7 +1,6 @@
 import type { LocalAnswer } from '../effect.ts'
 import { accessOf } from '../model/access.ts'
 import type { NodeId } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
 import { majorityOf } from '../model/majority.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
@@ -27,16 +26,12 @@ export function refuseAccessRequest(
     return statement.kind === 'admit'
       ? undefined
       : { reason: 'NoPlan', message: "there is no cluster yet: edit the machines' configuration instead" }
-  if (levelOf(plan.header) === 1) {
-    const message = 'a node runs muster 0.1.0, which does not support this request: upgrade it'
-    return { reason: 'OlderMachines', message }
-  }
   const access = accessOf(plan.body)
   switch (statement.kind) {
     case 'access':
       if (statement.serial <= access.serial)
         return { reason: 'SerialUsed', message: 'another change was applied first' }
-      return levelOf(plan.header) > 3 && reinstates(trustOf(plan.body), statement)
+      return reinstates(trustOf(plan.body), statement)
         ? {
             reason: 'Revoked',
             message:

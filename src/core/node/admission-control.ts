@@ -5,7 +5,6 @@ import type { Codec } from '../model/codec.ts'
 import { decodeTree, ownState, text } from '../model/codec.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
 import { sortedIds } from '../model/ids.ts'
-import { announced } from '../model/level.ts'
 import type { MemberRecord, MembershipView, SignedRecord } from '../model/member.ts'
 import type { Message } from '../model/message.ts'
 import { Memo } from '../model/memo.ts'
@@ -34,7 +33,7 @@ const answersAtOnce = 50
 /** The reason with which a pending node's request for the plan is refused. */
 const notLetIn = 'NotLetIn'
 
-/** The reasons of a refusal for each fault. Nodes below level 3 know only the first. */
+/** The reason of a refusal for each fault. */
 const refusalReasons: Readonly<Record<TicketFault, string>> = {
   'no-pass': notLetIn,
   'used-before': 'PassUsed',
@@ -269,8 +268,7 @@ export class AdmissionControl {
 
   #reasonFor(pending: NodeId): string {
     const record = this.#pending.get(pending)?.record
-    const isCurrent = record !== undefined && announced(record.facts.version).level > 2
-    return isCurrent ? refusalReasons[this.#faultOf(record) ?? 'no-pass'] : notLetIn
+    return record === undefined ? notLetIn : refusalReasons[this.#faultOf(record) ?? 'no-pass']
   }
 
   /** Filters a member's gossip down to the records of members and of machines with a join ticket. */
@@ -342,8 +340,7 @@ export class AdmissionControl {
       if (moment.now < pending.sentAt + resendMs) continue
       pending.sentAt = moment.now
       if (pending.record === undefined) outbox.send(id, { kind: 'records-request', ids: [id] })
-      else if (understands(pending.record))
-        for (const signed of admitRequestsFor(id, statements)) outbox.send(id, signed)
+      else for (const signed of admitRequestsFor(id, statements)) outbox.send(id, signed)
     }
   }
 
@@ -422,11 +419,6 @@ export function firstTicket(
   voucher: Readonly<Record<string, string>> | undefined,
 ): Readonly<Record<string, string>> {
   return stored === undefined ? (voucher ?? {}) : decodeTree(ticketCodec, stored)
-}
-
-/** Whether a node reads the forms of level 2. */
-function understands({ facts }: MemberRecord): boolean {
-  return announced(facts.version).level > 1
 }
 
 function admitRequestsFor(id: NodeId, statements: readonly SignedStatement[]): readonly Message[] {

@@ -20,7 +20,7 @@ const blockedMax = 256
 /** For each blocked address, the banned nodes that had it. */
 type Owners = Readonly<Record<string, readonly NodeId[]>>
 
-// The value under the state key `barred` has both. muster 0.2.0 writes and reads the addresses alone.
+// The value under the state key `barred` has both. muster 0.2.0 wrote the addresses alone.
 const addressesCodec: Codec<{ readonly addresses: readonly string[] }> = ownState({
   addresses: list(text(64), blockedMax),
 })

@@ -30,6 +30,7 @@ import type { Execution } from './execution.ts'
 import type { History } from './history.ts'
 import type { NodeContext } from './outbox.ts'
 import { ServedApart } from './served-apart.ts'
+import { refuseAtLevel } from './signed-requests.ts'
 import type { Statements } from './statements.ts'
 import { vetRival } from './vet.ts'
 
@@ -115,7 +116,7 @@ export class Epochs {
     const { history, membership } = this.#parts
     const { plan } = history
     if (plan === undefined) return { reason: 'NoPlan', message: 'there is no cluster yet' }
-    const found = judgeRequest(plan, request, init.crypto)
+    const found = refuseAtLevel(request.statement, plan) ?? judgeRequest(plan, request, init.crypto)
     if (found !== undefined) return found
     const lost = request.statement.kind === 'epoch' ? request.statement.lost : []
     // A plan that only lost nodes hold is lost with them.
@@ -279,7 +280,7 @@ export class Epochs {
     const { history, execution, membership } = this.#parts
     const { database } = execution.observation ?? {}
     const grant = execution.dataGrant
-    if (database === undefined || grant === undefined || plan.header.baseline === undefined) return ''
+    if (database === undefined || grant === undefined) return ''
     // A server that merely restarts would change its record with every write.
     const servers = serversOf(plan.body.assignments).map(({ nodeId }) => nodeId)
     const isServing = (id: NodeId): boolean => this.#isHere(id, plan) && isReady(membership.member(id))

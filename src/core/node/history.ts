@@ -13,7 +13,6 @@ import { decodeTree, list } from '../model/codec.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
 import { shortId, sortedIds } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
 import { headersPerMessageMax } from '../model/limits.ts'
 import type { MemberRecord } from '../model/member.ts'
 import type { PlanAnnounceMessage, PlanChainMessage, PlanRequestMessage } from '../model/message.ts'
@@ -233,10 +232,10 @@ export class History {
     return true
   }
 
-  /** Whether a plan that is no newer than ours is not on our chain. Only level 3 can do anything about that. */
+  /** Whether a plan that is no newer than ours is not on our chain. */
   #isAside({ generation, hash }: Pick<MemberRecord['plan'], 'generation' | 'hash'>): boolean {
     const own = hash === '' ? undefined : hashAt(this.#chain, generation)
-    return own !== undefined && own !== hash && levelOf(this.plan?.header) > 2
+    return own !== undefined && own !== hash
   }
 
   /** Announces our plan to a proposer that is behind us, and asks one that is ahead of us for its plans. */
@@ -398,17 +397,16 @@ export class History {
     if (mine === undefined) return this.#ask(from, announced.clusterId, 0)
     if (!comparable) {
       const isNew = !this.#forks.has(announced.clusterId) && this.#forks.size < candidatesMax
-      if (isNew || (levelOf(mine) > 2 && this.#rivals.hasRoom)) this.#askForFork(from)
+      if (isNew || this.#rivals.hasRoom) this.#askForFork(from)
     } else if (announced.generation > mine.generation)
       this.#ask(from, announced.clusterId, this.#chain.headers.length)
     else if (announced.generation < mine.generation && !this.#isAside(announced)) this.#announceTo(from)
     else if (announced.hash !== this.#chain.hash) this.#askForFork(from)
   }
 
-  /** From level 3 on, the request is repeated until it is answered: that chain may hold a heal. */
+  /** The request is repeated until it is answered: that chain may hold a heal. */
   #askForFork(peer: NodeId): void {
-    const isWanted = levelOf(this.plan?.header) > 2 && this.#connected.has(peer)
-    if (isWanted && this.#aside.size < candidatesMax) this.#aside.add(peer)
+    if (this.#connected.has(peer) && this.#aside.size < candidatesMax) this.#aside.add(peer)
     this.#request(peer, 0)
   }
 
@@ -458,7 +456,6 @@ export class History {
 
   /** Follows up on a peer whose chain differs from this generation on. */
   #trackFork(from: NodeId, generation: number, message: PlanChainMessage): void {
-    if (levelOf(this.plan?.header) < 3) return
     const headers = this.#chain.headers.slice(0, generation)
     this.#ahead.delete(from)
     this.#rivals.track(from, { headers, newest: undefined, hash: hashAt(this.#chain, generation - 1) ?? '' })

@@ -62,7 +62,7 @@ export function firstRecord(init: NodeInit, chain: Chain): MemberRecord {
     sequence: 0,
     bootNonce: boot.nonce,
     birth,
-    // Older releases decode the roles strictly, and must not make a witness a server.
+    // The roles are decoded strictly, and a witness must not become a full server.
     facts: isWitness ? { ...facts, roles: ['worker'] } : facts,
     phase: header === undefined ? 'waiting' : 'chartered',
     note: '',

@@ -1,7 +1,6 @@
 import type { LocalAnswer } from '../effect.ts'
 import { accessOf } from '../model/access.ts'
 import type { NodeId } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf } from '../model/plan.ts'
@@ -15,10 +14,6 @@ export function refuseRollout(
   view: MembershipView,
 ): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
   if (plan === undefined) return { reason: 'NoPlan', message: 'there is no cluster yet' }
-  if (levelOf(plan.header) === 1) {
-    const message = 'a node runs muster 0.1.0, which does not support rollouts'
-    return { reason: 'OlderMachines', message }
-  }
   if (serial <= rolloutOf(plan.body).serial)
     return { reason: 'SerialUsed', message: 'another rollout request was applied first' }
   // A request repeats the image of the one before. It causes skew only on nodes that were not to get that image yet.

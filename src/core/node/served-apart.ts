@@ -2,7 +2,6 @@ import type { Codec } from '../model/codec.ts'
 import { decodeTree, list, ownState, text } from '../model/codec.ts'
 import { isOnOtherHistory } from '../model/epoch.ts'
 import type { Instant, NodeId } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
 import { assignmentsMax } from '../model/limits.ts'
 import type { MembershipView } from '../model/member.ts'
 import { membersById } from '../model/member.ts'
@@ -47,7 +46,7 @@ export class ServedApart {
 
   /** @param isServing etcd has a quorum, as seen from this node's member */
   settle(plan: ClusterPlan, view: MembershipView, isServing: boolean): void {
-    if (levelOf(plan.header) < 3 || (!isServing && this.#servingSince === undefined)) return
+    if (!isServing && this.#servingSince === undefined) return
     this.#settled.of(
       this.#context.moment.now,
       [plan, view, isServing],

@@ -1,7 +1,7 @@
 import type { LocalAnswer } from '../effect.ts'
 import type { Codec } from '../model/codec.ts'
 import { decodeTree, list, ownState } from '../model/codec.ts'
-import { levelOf } from '../model/level.ts'
+import { levelMin, levelOf } from '../model/level.ts'
 import { provenRequestsMax, statementsPerSignerMax } from '../model/limits.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import type { MembershipView } from '../model/member.ts'
@@ -57,6 +57,17 @@ export function outdatedRequest({ kind }: Statement): LocalAnswer {
   return { accepted: false, reason: 'OrderOutdated', message }
 }
 
+/** Refuses a request that some nodes cannot read, and every request in a cluster that is too old for this version. */
+export function refuseAtLevel(
+  statement: Statement,
+  { header }: ClusterPlan,
+): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
+  const level = Math.max(levelMin, levelOfStatement(statement))
+  if (levelOf(header) >= level) return undefined
+  const message = `this needs muster 0.${level}.0 on every node: \`muster get conditions\` (AllUpgraded) lists the older ones`
+  return { reason: 'OlderMachines', message }
+}
+
 /** Why a request cannot be applied under this plan; undefined if it can. */
 export function refuseRequest(
   statement: Statement,
@@ -64,11 +75,8 @@ export function refuseRequest(
   view: MembershipView,
   isForced = false,
 ): Pick<LocalAnswer, 'reason' | 'message'> | undefined {
-  const level = levelOfStatement(statement)
-  if (level > 2 && levelOf(plan?.header) < level) {
-    const message = `this needs muster 0.${level}.0 on every node: \`muster get conditions\` (AllUpgraded) lists the older ones`
-    return { reason: 'OlderMachines', message }
-  }
+  const tooNew = plan && refuseAtLevel(statement, plan)
+  if (tooNew !== undefined) return tooNew
   const isKept = statement.kind === 'access' || statement.kind === 'ban'
   if (isKept && (plan?.body.provenance?.requests.length ?? 0) >= provenRequestsMax) {
     const message = `the cluster has reached its limit of ${provenRequestsMax} bans and operator key changes`

@@ -258,12 +258,7 @@ export class Statements {
     if (ready !== undefined) this.publish({ kind: 'ready', ...ready })
     if (members !== undefined) this.publish({ kind: 'members', ...members })
     if (lost !== undefined) this.publish({ kind: 'lost', ...lost })
-    if (cannotJoin !== undefined)
-      this.publish(
-        levelOf(this.#history.plan?.header) === 1
-          ? { kind: 'lost', ...cannotJoin, memberId: '' }
-          : { kind: 'cannot-join', ...cannotJoin },
-      )
+    if (cannotJoin !== undefined) this.publish({ kind: 'cannot-join', ...cannotJoin })
   }
 
   /** Signs a statement and sends it to the voters and the team. Does nothing if this node has already made it. */
@@ -277,7 +272,8 @@ export class Statements {
     outbox.event('info', 'Stated', describeStatement(content))
     const audience = this.#audience()
     if (statement.kind === 'silent' && !audience.includes(statement.subject)) audience.push(statement.subject)
-    for (const peer of audience) outbox.send(peer, { kind: 'statement', signed })
+    for (const peer of audience)
+      if (this.#mayRead(peer, statement)) outbox.send(peer, { kind: 'statement', signed })
   }
 
   /** Another start of this key was heard: this node never attests that the start that asks now is the only one. */
@@ -586,8 +582,6 @@ type OwnStatement = Statement extends infer Each
     : never
   : never
 
-const cannotJoinText = 'this node cannot join the control plane: requesting a replacement'
-
 /** A statement of this node as a log message. */
 function describeStatement(statement: OwnStatement): string {
   switch (statement.kind) {
@@ -603,11 +597,9 @@ function describeStatement(statement: OwnStatement): string {
       return `etcd lists ${statement.members.length} members`
     case 'lost':
       if (statement.hangs === true) return 'k3s hangs on this server: requesting a replacement'
-      return statement.memberId === ''
-        ? cannotJoinText
-        : `the data of etcd member ${statement.memberId} is gone from this machine`
+      return `the data of etcd member ${statement.memberId} is gone from this machine`
     case 'cannot-join':
-      return cannotJoinText
+      return 'this node cannot join the control plane: requesting a replacement'
     case 'moved':
       return "this node's key is on different hardware: asking the voters whether the original machine is online"
     case 'silent':

@@ -84,7 +84,7 @@ export interface OverlayPath {
   readonly endpoint?: string
   /** The node id of a member, or the name of a `muster relay`. */
   readonly relay?: string
-  /** Unknown for nodes of 0.1.0 and 0.2.0. */
+  /** Unknown until a ping is answered. */
   readonly rttMs?: number
 }
 

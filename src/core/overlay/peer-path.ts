@@ -79,8 +79,8 @@ interface Ping<D extends Detour> {
  *     │ └────────────────────── pong from an address ───────────────────────────┘ │
  *     └───────────────────────────────── lost ────────────────────────────────────┘
  * ```
- * While searching, packets go where the peer was last heard, or to its first address. That is also the only path to a
- * node of 0.1.0 or 0.2.0, which answers no ping.
+ * While searching, packets go where the peer was last heard, or to its first address. It is pinged once it has
+ * greeted or probed this node.
  */
 export class PeerPath<D extends Detour> {
   readonly #context: PathContext<D>

@@ -1,6 +1,5 @@
 import { parseAddress } from '../addresses/ip.ts'
 import { contains, parsePrefix } from '../addresses/prefix.ts'
-import { announced } from '../model/level.ts'
 import type { MemberRecord } from '../model/member.ts'
 import type { OverlayPeer } from './intent.ts'
 import { isPrivate, isRoutable, multiaddrHost } from './path.ts'
@@ -9,8 +8,6 @@ import { isPrivate, isRoutable, multiaddrHost } from './path.ts'
 const relaysKept = 2
 /** While a peer has no path, it tries this many. */
 const relaysTried = 16
-/** Nodes below this level know no relays. */
-const relayLevel = 3
 
 /**
  * What a node's paths ask for. `none`: all are on its LAN. `standby`: some cross a NAT, or are relayed. `search`: a
@@ -28,9 +25,8 @@ export interface RelayExperience {
   readonly carries: boolean
 }
 
-/** Whether a member can relay, and whether it has an address that other places may reach. */
+/** Whether a member has an address that other places may reach. */
 export function relayKindOf({ facts, endpoints }: MemberRecord): OverlayPeer['relay'] {
-  if (announced(facts.version).level < relayLevel) return undefined
   const own = facts.localNetworks.flatMap((network) => parsePrefix(network) ?? [])
   const isPublic = (host: string): boolean => {
     const address = parseAddress(host)

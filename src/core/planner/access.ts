@@ -3,7 +3,6 @@ import { accessOf, accessSettingsOf, isGenuineTicket, presentedTicket } from '..
 import type { Crypto } from '../model/crypto.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
 import { compareIds, sortedIds } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
 import { vouchersMax } from '../model/limits.ts'
 import type { MemberRecord } from '../model/member.ts'
 import type { ClusterPlan, Retired } from '../model/plan.ts'
@@ -52,7 +51,6 @@ export function pendingAccess(
   statements: readonly SignedStatement[],
   secrets: readonly Hash[],
 ): Pick<AccessChange, 'request'> & { readonly bans: readonly SignedOf<'ban'>[] } {
-  if (levelOf(parent.header) === 1) return { bans: [] }
   const { operators, serial, secret, banned } = accessOf(parent.body)
   const isByOperator = ({ signer }: SignedStatement): boolean => operators.includes(signer)
   const [request] = statementsOf(statements, 'access', parent.header)

@@ -1,15 +1,15 @@
 import { firstAccess, presentedTicket } from '../model/access.ts'
 import { overlaps } from '../addresses/prefix.ts'
 import { shortId, sortedIds } from '../model/ids.ts'
-import { announced, levelMax } from '../model/level.ts'
+import { announced, levelMax, levelMin } from '../model/level.ts'
 import { membersById } from '../model/member.ts'
 import type { ClusterPlan, PlanBody } from '../model/plan.ts'
 import { bodyHash } from '../model/plan-hash.ts'
 import type { Admitted } from './access.ts'
 import { admitNewcomers, changedAccess } from './access.ts'
-import type { CharterInput, CharterResult } from './context.ts'
+import type { CharterInput, CharterResult, PlannedMember } from './context.ts'
 import { isPresent } from './context.ts'
-import { bodyAt, withProvenance, withTeam } from './draft.ts'
+import { withProvenance, withTeam } from './draft.ts'
 import { candidate, serverBlocker } from './fitness.ts'
 import { enrol } from './newcomers.ts'
 import { chooseTeam } from './team.ts'
@@ -38,9 +38,14 @@ export function planCharter(input: CharterInput): CharterResult {
   if (overlap !== undefined) return overlap
 
   const present = view.members.filter(isPresent).map((member) => member.record.nodeId)
-  const level = Math.min(levelMax, ...view.members.map(({ record }) => announced(record.facts.version).level))
+  const known = view.members.map(({ record }) => record)
+  const tooOld = known.filter(
+    (record) => levelIn(record) < levelMin && [...present, ...promisers].includes(record.nodeId),
+  )
+  if (tooOld.length > 0) return olderMachines(tooOld)
+  // A machine that is absent now may come back, and can join unless it is too old.
+  const level = Math.min(levelMax, ...known.map((record) => Math.max(levelMin, levelIn(record))))
   const initialAccess = firstAccess(input.operatorKey, input.admission)
-  if (level === 1 && initialAccess.admission !== 'open') return olderMachines(input)
   const admission = admitNewcomers(
     {
       access: initialAccess,
@@ -83,7 +88,7 @@ export function planCharter(input: CharterInput): CharterResult {
   const candidateOf = (id: string) => candidate(id, factsOf(id), spec.k3s.version, clusterId, crypto)
   const { controlPlane } = spec
   const nodes = nodeIds.map(candidateOf)
-  const isAtHome = chooseHome({ view, level, controlPlane, nodes, promisers: admitted, canServe })
+  const isAtHome = chooseHome({ view, controlPlane, nodes, promisers: admitted, canServe })
   const voters = charterVoters(admitted.filter(isAtHome).map(candidateOf), canServe)
   const team = chooseTeam({
     eligible: nodes.filter(({ id }) => canServe(id) && isAtHome(id)),
@@ -92,7 +97,7 @@ export function planCharter(input: CharterInput): CharterResult {
     chosenBefore: [],
   })
 
-  const first: PlanBody = bodyAt(level, {
+  const first: PlanBody = {
     spec,
     operatorKey: input.operatorKey,
     operatorSerial: 0,
@@ -102,12 +107,13 @@ export function planCharter(input: CharterInput): CharterResult {
     retired: [],
     access: changedAccess(initialAccess, admission),
     passes: admission.passes,
+    rollout: null,
     evidence: [],
-  })
-  const { body, ...baseline } = withProvenance(level, first, first, crypto)
+  }
+  const { body, ...baseline } = withProvenance(first, first, crypto)
   const plan: ClusterPlan = {
     header: {
-      ...(level === 1 ? {} : { level }),
+      level,
       ...baseline,
       networkId: input.networkId,
       epoch: 0,
@@ -145,13 +151,16 @@ function notLetIn(
   }
 }
 
-/** A charter of level 1 cannot say who may join. */
-function olderMachines({ view }: CharterInput): CharterResult {
-  const older = view.members.filter(({ record }) => announced(record.facts.version).level === 1)
+function levelIn({ facts }: PlannedMember['record']): number {
+  return announced(facts.version).level
+}
+
+/** The charter waits, because its level decides some settings of k3s permanently. */
+function olderMachines(older: readonly PlannedMember['record'][]): CharterResult {
   return {
     kind: 'refused',
     reason: 'OlderMachines',
-    message: `${older.map(({ record }) => record.facts.hostname).join(', ')} cannot enforce admission yet: muster is too old there, or a new image has not passed its health check.`,
+    message: `${older.map(({ facts }) => facts.hostname).join(', ')} cannot take part yet: muster is older than 0.5.0 there, or a new image has not passed its health check.`,
     hint: 'Upgrade muster there, or wait until the new image has passed its health check.',
   }
 }

@@ -1,10 +1,7 @@
 import type { Access, JoinTicket } from '../model/access.ts'
-import { accessOf } from '../model/access.ts'
 import type { Cause } from '../model/cause.ts'
-import { writeCause } from '../model/cause.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { NodeId } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
 import type {
   Change,
   ClusterPlan,
@@ -14,14 +11,13 @@ import type {
   PlanHeader,
   Retired,
 } from '../model/plan.ts'
-import { changeOf, writeChange } from '../model/plan.ts'
+import { changeOf } from '../model/plan.ts'
 import { bodyHash, planHash } from '../model/plan-hash.ts'
 import type { Rollout } from '../model/rollout.ts'
 import type { ClusterSpec } from '../model/spec.ts'
 import type { SignedStatement } from '../model/statement.ts'
 import type { PlanAction, Wait } from './notes.ts'
 import { baselineHash, provenanceAfter } from './provenance.ts'
-import { level1Sentence } from './level1-causes.ts'
 
 /** What a step of the planner changes in the parent's header. */
 export interface HeaderChange extends Partial<
@@ -56,16 +52,15 @@ export function childPlan(
   wanted: PlanBody,
   crypto: Crypto,
 ): ClusterPlan {
-  const level = change.level ?? levelOf(parent.header)
   const { openChange = changeOf(parent.header) } = change
-  const { body, ...baseline } = withProvenance(level, bodyAt(level, wanted), parent.body, crypto)
+  const { body, ...baseline } = withProvenance(wanted, parent.body, crypto)
   const { request: _, ...inherited } = parent.header
   return {
     header: {
       ...inherited,
       ...change,
       ...baseline,
-      openChange: writeChange(openChange, level),
+      openChange,
       generation: parent.header.generation + 1,
       parentHash: planHash(parent.header, crypto),
       bodyHash: bodyHash(body, crypto),
@@ -75,31 +70,16 @@ export function childPlan(
 }
 
 /**
- * From level 3 on: the body with its provenance, and what the header says of that.
+ * The body with its provenance, and what the header says of that.
  * @param before the body of the parent; for a charter, its own
  */
 export function withProvenance(
-  level: number,
   body: PlanBody,
   before: PlanBody,
   crypto: Crypto,
 ): Pick<PlanHeader, 'baseline'> & { readonly body: PlanBody } {
-  if (level < 3) return { body }
   const provenance = provenanceAfter(before, body.evidence, crypto)
   return { body: { ...body, provenance }, baseline: baselineHash(provenance.baseline, crypto) }
-}
-
-/** The body in the forms of this level. Only what this plan has changed can have another form. */
-export function bodyAt(level: number, body: PlanBody): PlanBody {
-  const write = <T extends NodeAssignment | Retired>(one: T): T => {
-    const reason = writeCause(one.reason, level, level1Sentence)
-    return reason === one.reason ? one : { ...one, reason }
-  }
-  const written = { ...body, assignments: body.assignments.map(write), retired: body.retired.map(write) }
-  if (level > 1)
-    return { ...written, access: accessOf(body), passes: body.passes ?? [], rollout: body.rollout ?? null }
-  const { access: _, passes: __, rollout: ___, ...plain } = written
-  return plain
 }
 
 /** The assignments with one node in another role, for a reason. */

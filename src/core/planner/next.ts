@@ -1,8 +1,8 @@
 import { accessOf } from '../model/access.ts'
 import type { NodeId } from '../model/ids.ts'
-import { levelMax, levelOf } from '../model/level.ts'
+import { levelMax, levelMin, levelOf } from '../model/level.ts'
 import { membersById } from '../model/member.ts'
-import type { NodeAssignment, PlanBody } from '../model/plan.ts'
+import type { ClusterPlan, NodeAssignment, PlanBody } from '../model/plan.ts'
 import { changeOf } from '../model/plan.ts'
 import { rolloutOf } from '../model/rollout.ts'
 import { changedAccess, newestTicketOf, pendingAccess } from './access.ts'
@@ -38,30 +38,43 @@ import { nextLeases } from './reboot-leases.ts'
 export function planNext(input: NextInput): Planned {
   const context = prepare(input)
   const { plan } = context
+  if (levelOf(plan.header) < levelMin) return leaveOldLevel(context)
   const requested = planRequested(plan, context.statements, context.crypto)
   if (requested !== undefined) return requested
   const activation = activate(context)
   if (activation !== undefined) return activation
 
-  let draft: Draft = {
-    header: {},
-    spec: plan.body.spec,
-    operatorSerial: plan.body.operatorSerial,
-    assignments: plan.body.assignments,
-    retired: plan.body.retired,
-    voters: plan.header.voters,
-    access: accessOf(plan.body),
-    passes: [],
-    rollout: rolloutOf(plan.body),
-    evidence: [],
-    done: [],
-    waits: [],
-  }
+  let draft = unchanged(plan)
   draft = takeAccess(context, takeSpecRequest(context, draft))
   if (plan.header.phase === 'active') draft = controlPlane(context, draft)
   draft = nextLeases(context, nextRoster(context, draft))
   if (plan.header.phase !== 'active') draft = grant(context, draft)
   return finish(context, raiseLevel(context, draft))
+}
+
+function unchanged({ header, body }: ClusterPlan): Draft {
+  return {
+    header: {},
+    spec: body.spec,
+    operatorSerial: body.operatorSerial,
+    assignments: body.assignments,
+    retired: body.retired,
+    voters: header.voters,
+    access: accessOf(body),
+    passes: [],
+    rollout: rolloutOf(body),
+    evidence: [],
+    done: [],
+    waits: [],
+  }
+}
+
+/** Below `levelMin`, some nodes may not read what this version writes. So it only raises the level, once all of them can. */
+function leaveOldLevel(context: PlanningContext): Planned {
+  const raised = raiseLevel(context, unchanged(context.plan))
+  return (raised.header.level ?? 0) >= levelMin
+    ? finish(context, raised)
+    : { kind: 'nothing', waits: [{ code: 'level-too-low' }] }
 }
 
 /** Activation comes before everything else, and changes nothing else, so that nothing competes with it. */
@@ -266,7 +279,6 @@ function finish(context: PlanningContext, draft: Draft): Planned {
   if (draft.done.length === 0) {
     return { kind: 'nothing', waits: draft.waits.length > 0 ? draft.waits : [{ code: 'all-is-well' }] }
   }
-  const level = draft.header.level ?? levelOf(context.plan.header)
   const members = membersById(context.view)
   const recordOf = (id: NodeId): PlannedMember['record'] | undefined => members.get(id)?.record
   const after = (id: NodeId): number =>
@@ -277,7 +289,7 @@ function finish(context: PlanningContext, draft: Draft): Planned {
     operatorSerial: draft.operatorSerial,
     assignments: draft.assignments,
     retired: draft.retired.map((one) =>
-      context.plan.body.retired.includes(one) || level === 1 ? one : { ...one, after: after(one.nodeId) },
+      context.plan.body.retired.includes(one) ? one : { ...one, after: after(one.nodeId) },
     ),
     access: draft.access,
     passes: draft.passes,

@@ -64,7 +64,7 @@ export type PlanAction =
 /** Why the planner makes no plan, or leaves something out of it. */
 export type Wait =
   | { readonly code: 'all-is-well' | 'just-booted' | 'no-list' | 'lists-differ' | 'members-differ' }
-  | { readonly code: 'no-initialiser' }
+  | { readonly code: 'no-initialiser' | 'level-too-low' }
   | { readonly code: 'too-old'; readonly level: number; readonly nodes: readonly NodeId[] }
   | { readonly code: 'not-let-in'; readonly fault: TicketFault; readonly nodes: readonly NodeId[] }
   | { readonly code: 'spec-refused'; readonly serial: number; readonly frozen: readonly FrozenKey[] }

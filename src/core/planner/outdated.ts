@@ -1,5 +1,4 @@
 import type { NodeId } from '../model/ids.ts'
-import { announced } from '../model/level.ts'
 import { membersById } from '../model/member.ts'
 import type { Rollout } from '../model/rollout.ts'
 import { isRunning, shownCheck, shownRelease, shownSystem } from '../model/rollout.ts'
@@ -23,25 +22,14 @@ export function isOutdated(member: PlannedMember | undefined, { config, serial }
 /**
  * The outdated workers that the rollout is going to reboot unattended, at the latest in the next maintenance window.
  * Waiting for any other one could last forever: the rollout may itself be waiting for a new server. Such a worker is
- * promoted and withholds its manifests, unless its muster is too old for that.
+ * promoted and withholds its manifests.
  */
 export function awaitingConfig(workers: readonly NodeId[], input: ScheduleInput): readonly NodeId[] {
   const { rollout, view } = input
   const members = membersById(view)
   const outdated = workers.filter((id) => isOutdated(members.get(id), rollout))
-  const isMoving = outdated.length > 0 && reachesWorkers(input)
-  return outdated.filter((id) => {
-    const member = members.get(id)
-    return (
-      isUnguarded(member) || (isMoving && !rollout.without.includes(id) && isProgressing(member, rollout))
-    )
-  })
-}
-
-/** Before 0.4.0, the muster OS lets k3s apply whatever manifests the configuration writes. */
-function isUnguarded(member: PlannedMember | undefined): boolean {
-  if (member === undefined || shownSystem(member.record) === undefined) return false
-  return /^0\.[0-3]\./.test(announced(member.record.facts.version).version)
+  if (outdated.length === 0 || !reachesWorkers(input)) return []
+  return outdated.filter((id) => !rollout.without.includes(id) && isProgressing(members.get(id), rollout))
 }
 
 /** A download that fails shows the error in place of a percentage. */

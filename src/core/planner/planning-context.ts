@@ -98,7 +98,7 @@ export function prepare(input: NextInput): PlanningContext {
     },
     canWitness: (id) => {
       const member = members.get(id)
-      return member !== undefined && !hasHalted(member) && canWitness(member.record, plan.header)
+      return member !== undefined && !hasHalted(member) && canWitness(member.record)
     },
     together: (id) => (together ??= togetherUnder(input.view, plan))(id),
     levelFor: (id) => {

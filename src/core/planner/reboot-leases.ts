@@ -1,5 +1,4 @@
 import type { NodeId } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
 import { membersById } from '../model/member.ts'
 import { changeOf } from '../model/plan.ts'
 import { restartOf } from '../model/rollout.ts'
@@ -17,7 +16,6 @@ const findsSilentMs = 30_000
 /** Applies a pending rollout request, ends returned reboot leases, and grants the next ones. */
 export function nextLeases(context: PlanningContext, draft: Draft): Draft {
   const { plan } = context
-  if (levelOf(plan.header) === 1) return draft
   const { request, over: returned } = pendingRollout(plan, context.statements)
   const over = returned.filter((_, index) => evidenceFits(draft.evidence.length + index + 2))
   const { assignments } = draft

@@ -3,7 +3,6 @@ import { advanced, mayAdvance } from '../model/channel.ts'
 import type { Crypto } from '../model/crypto.ts'
 import type { NodeId } from '../model/ids.ts'
 import { compareIds, sortedIds } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
 import type { ClusterPlan, NodeAssignment, PlanHeader } from '../model/plan.ts'
 import type { Rollout, RebootLease, RolloutFailure } from '../model/rollout.ts'
 import { rolloutOf, rolloutSettingsOf } from '../model/rollout.ts'
@@ -85,7 +84,6 @@ export function pendingRollout(
   parent: ClusterPlan,
   statements: readonly SignedStatement[],
 ): Pick<RolloutChange, 'request'> & { readonly over: readonly SignedOf<'turn-over'>[] } {
-  if (levelOf(parent.header) === 1) return { over: [] }
   const { operators } = accessOf(parent.body)
   const { serial, turns: leases } = rolloutOf(parent.body)
   const [request] = statementsOf(statements, 'rollout', parent.header)

@@ -170,6 +170,8 @@ export function waitSentence(wait: Wait): string {
       return "etcd's members differ from the plan; a missing server rejoins automatically."
     case 'no-initialiser':
       return 'No reachable voter can run a k3s server.'
+    case 'level-too-low':
+      return 'The plan cannot change: some nodes are not known to run muster 0.5.0 or later. `muster get conditions` (AllUpgraded) lists them.'
     case 'too-old':
       return `${named(wait.nodes)} cannot join: its muster is too old for this cluster (protocol level ${wait.level}). Upgrade it.`
     case 'not-let-in':

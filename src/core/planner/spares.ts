@@ -17,7 +17,7 @@ function isSpare(member: MemberView, { header, body }: ClusterPlan): boolean {
     isPresent(member) &&
     !hasHalted(member) &&
     ['', historyOf(header)].includes(plan.clusterId) &&
-    (serverBlocker(facts) === undefined || canWitness(member.record, header)) &&
+    (serverBlocker(facts) === undefined || canWitness(member.record)) &&
     assignmentOf(body, nodeId)?.role === 'worker'
   )
 }

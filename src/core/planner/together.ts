@@ -1,6 +1,5 @@
 import type { NodeId } from '../model/ids.ts'
 import { compareIds } from '../model/ids.ts'
-import { levelOf } from '../model/level.ts'
 import { membersById } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import type { PlannedView } from './context.ts'
@@ -14,9 +13,6 @@ import { placesOf } from './places.ts'
 // Servers and voters reach each other without a relay, and stand in one place unless the operator stretches the cluster.
 // These rules only choose among newcomers to a role: no node loses one because of its path. Voters do not check them.
 
-/** From this level on, every node shows its paths. */
-const placesLevel = 3
-
 /** Within a place, a node is compared with the first so many: servers and voters come first, and records list few others. */
 const comparedMax = 32
 
@@ -28,7 +24,6 @@ const everyNode: Together = () => true
 /** What the place of the first servers is chosen from. */
 export interface HomeInput {
   readonly view: PlannedView
-  readonly level: number
   readonly controlPlane: number
   /** The nodes of the charter. */
   readonly nodes: readonly Candidate[]
@@ -41,8 +36,8 @@ export interface HomeInput {
  * The nodes among which a charter chooses: those of the place that can have the most servers, then the most voters, then
  * the one that needs relays least.
  */
-export function chooseHome({ view, level, controlPlane, nodes, promisers, canServe }: HomeInput): Together {
-  const places = level < placesLevel ? undefined : placesOf(view)
+export function chooseHome({ view, controlPlane, nodes, promisers, canServe }: HomeInput): Together {
+  const places = placesOf(view)
   if (places === undefined) return everyNode
   const mayVote = new Set(promisers)
   const ranked = nodes
@@ -64,7 +59,7 @@ export function chooseHome({ view, level, controlPlane, nodes, promisers, canSer
 
 /** The nodes that may join the servers and voters of this plan. */
 export function togetherUnder(view: PlannedView, { header, body }: ClusterPlan): Together {
-  const places = levelOf(header) < placesLevel ? undefined : placesOf(view)
+  const places = placesOf(view)
   if (places === undefined) return everyNode
   const members = membersById(view)
   const isUp = (id: NodeId): boolean => ['alive', 'suspect'].includes(members.get(id)?.liveness ?? '')

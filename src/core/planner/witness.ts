@@ -1,28 +1,16 @@
-import { levelOf } from '../model/level.ts'
 import type { MemberRecord } from '../model/member.ts'
 import { isWitness } from '../model/member.ts'
-import type { PlanHeader } from '../model/plan.ts'
 import type { Candidate } from './fitness.ts'
 import { serverBlocker } from './fitness.ts'
 
 // A witness is a server that runs etcd and no API. Its facts allow only the role of a worker, so it is never an initial
-// server, and an older release never promotes it. Plans do not tell it from other servers: its record does.
+// server. Plans do not tell it from other servers: its record does.
 //
 // A control plane has at most one. Then every quorum of two or more members includes a server with an API.
 
-/** From this level on, every node of the cluster knows that a witness has no API. */
-const witnessLevel = 3
-
-/** Whether this node is a witness that can join etcd under this plan. */
-export function canWitness(
-  record: Pick<MemberRecord, 'facts' | 'specKeys'>,
-  header: Pick<PlanHeader, 'level'>,
-): boolean {
-  return (
-    isWitness(record) &&
-    levelOf(header) >= witnessLevel &&
-    serverBlocker({ ...record.facts, roles: ['control-plane'] }) === undefined
-  )
+/** Whether this node is a witness that can join etcd. */
+export function canWitness(record: Pick<MemberRecord, 'facts' | 'specKeys'>): boolean {
+  return isWitness(record) && serverBlocker({ ...record.facts, roles: ['control-plane'] }) === undefined
 }
 
 /** The spares that can all join these servers: every full one, and the first witness unless the servers have one. */

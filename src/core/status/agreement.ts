@@ -3,7 +3,7 @@ import { sameSetting } from '../consensus/terms.ts'
 import { backupKeys } from '../backups/shown.ts'
 import { shownKeys } from '../model/access.ts'
 import { compareIds } from '../model/ids.ts'
-import { announced, levelMax, levelOf } from '../model/level.ts'
+import { announced, levelMax, levelMin, levelOf } from '../model/level.ts'
 import type { MemberView } from '../model/member.ts'
 import { membersById } from '../model/member.ts'
 import { describeBootstrap } from '../model/spec.ts'
@@ -100,7 +100,7 @@ export function bootstrapAgreed(input: StatusInput): ConditionDraft {
   )
 }
 
-/** Whether the cluster uses the highest level. One older node holds it back, which is harmless. */
+/** Whether the cluster uses the highest level. One older node holds it back, which is harmless from `levelMin` on. */
 export function allUpgraded(input: StatusInput): ConditionDraft {
   const { plan, view } = input
   if (plan === undefined) return draft('AllUpgraded', 'unknown', 'NoPlan', 'There is no plan yet.')
@@ -108,21 +108,28 @@ export function allUpgraded(input: StatusInput): ConditionDraft {
   if (level >= levelMax)
     return draft('AllUpgraded', 'true', 'HighestLevel', `All nodes support protocol level ${level}.`)
   const members = membersById(view)
+  const wanted = level < levelMin ? levelMin : levelMax
   const older = plan.plan.body.assignments.filter(({ nodeId }) => {
     const facts = members.get(nodeId)?.record.facts
     return (
-      !input.gater.banned.includes(nodeId) &&
-      (facts === undefined || announced(facts.version).level < levelMax)
+      !input.gater.banned.includes(nodeId) && (facts === undefined || announced(facts.version).level < wanted)
     )
   })
   const names = listed(older.map(({ name }) => name))
+  const stays = `The cluster stays at protocol level ${level}: ${names} ${are(older.length)} not known to support a higher one.`
+  if (level < levelMin && older.length > 0)
+    return draft(
+      'AllUpgraded',
+      'false',
+      'LevelTooLow',
+      `${stays} This muster needs level ${levelMin}, and changes nothing until then.`,
+      'Run muster 0.5.0 on this node again. Then upgrade those nodes to 0.5.0, or remove them.',
+    )
   return draft(
     'AllUpgraded',
     'unknown',
     'OlderMachines',
-    older.length === 0
-      ? `The cluster is moving to protocol level ${levelMax}.`
-      : `The cluster stays at protocol level ${level}: ${names} ${are(older.length)} not known to support a higher one.`,
+    older.length === 0 ? `The cluster is moving to protocol level ${levelMax}.` : stays,
     older.length === 0 ? '' : 'Upgrade muster on those nodes.',
   )
 }

@@ -45,8 +45,7 @@ export function backedUp(input: BackedUpInput): ConditionDraft {
   if (ageMs > backupIntervalMs(survey) + graceMs)
     return draft('BackedUp', 'false', 'BackupOverdue', `${summary} ${whyNone(survey)}`, takeHint)
   if (shortForMs > graceMs) {
-    const hint =
-      'Free up space under /var/lib/rancher on the other nodes, and upgrade those that run an older muster.'
+    const hint = 'Free up space under /var/lib/rancher on the other nodes.'
     return draft('BackedUp', 'false', 'TooFewCopies', `${summary} More nodes should have a copy.`, hint)
   }
   if (survey.trial !== undefined && survey.trial.fault !== '') {
@@ -104,6 +103,5 @@ export function whyNone({ servers }: Survey): string {
   const failed = servers.find(({ isAlive, shown }) => isAlive && shown.fault !== undefined)
   if (failed !== undefined) return `The last attempt failed on ${failed.name}: ${failed.shown.fault}.`
   if (servers.some(({ canTake }) => canTake)) return 'No server has finished one yet.'
-  const isSupported = servers.some(({ isAlive, shown }) => !isAlive || shown.store !== undefined)
-  return isSupported ? 'No server is ready.' : 'The servers run an older muster, which takes no backups.'
+  return 'No server is ready.'
 }

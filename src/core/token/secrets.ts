@@ -16,7 +16,7 @@ const secretCodec = pattern(/^[0-9a-f]{64}$/, 'a secret of 32 bytes in hex')
 
 const keptCodec: Codec<KeptSecrets> = ownState({
   secrets: list(secretCodec, secretsMax),
-  // muster 0.2.0 does not write it.
+  // muster 0.2.0 did not write it.
   unconfirmed: { read: (value, path) => nullable(secretCodec).read(value ?? null, path) },
 })
 

@@ -4,7 +4,6 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import type { Chain } from '../../../src/core/consensus/chain.ts'
 import { emptyChain } from '../../../src/core/consensus/chain.ts'
 import { accessOf } from '../../../src/core/model/access.ts'
-import { announce } from '../../../src/core/model/level.ts'
 import type { ClusterPlan, PlanBody } from '../../../src/core/model/plan.ts'
 import { bodyHash, planHash } from '../../../src/core/model/plan-hash.ts'
 import { rolloutOf } from '../../../src/core/model/rollout.ts'
@@ -12,7 +11,6 @@ import { decodeMessage, encodeMessage } from '../../../src/core/model/wire.ts'
 import { vetPlan } from '../../../src/core/node/vet.ts'
 import { childPlan } from '../../../src/core/planner/draft.ts'
 import { baselineHash, baselineOf } from '../../../src/core/planner/provenance.ts'
-import { factsOf } from '../../../simulations/world/hardware.ts'
 import { type VirtualCluster, virtualCrypto, virtualId } from '../../support/virtual-cluster.ts'
 import { isActiveOn, operator, operatorKey, order, planOf, site } from './operated-site.ts'
 
@@ -26,8 +24,8 @@ const init = {
 const verdict = (held: Chain, offered: Chain, refused?: { generation: number; hash: string }) =>
   vetPlan(init, held, offered, () => true, refused)?.reason
 
-function active(level: number): VirtualCluster {
-  const cluster = site(3, (index) => ({ facts: factsOf(index, {}, announce('0', level)) }))
+function active(): VirtualCluster {
+  const cluster = site(3, () => ({}))
   expect(cluster.run(120_000, () => isActiveOn(cluster, 0, 1, 2))).toBe(true)
   cluster.run(10_000)
   return cluster
@@ -40,11 +38,17 @@ function extended(chain: Chain, plan: ClusterPlan): Chain {
 }
 
 /** The chain after a plan with these changes, and after an empty one that follows it. */
-function forged(chain: Chain, change: (body: PlanBody) => Partial<PlanBody>): readonly [Chain, Chain] {
+function forged(
+  chain: Chain,
+  change: (body: PlanBody) => Partial<PlanBody>,
+  written = (plan: ClusterPlan) => plan,
+): readonly [Chain, Chain] {
   const { plan } = chain.newest!
-  const bad = childPlan(plan, {}, { ...plan.body, evidence: [], passes: [], ...change(plan.body) }, operator)
+  const bad = written(
+    childPlan(plan, {}, { ...plan.body, evidence: [], passes: [], ...change(plan.body) }, operator),
+  )
   const first = extended(chain, bad)
-  return [first, extended(first, childPlan(bad, {}, { ...bad.body, evidence: [] }, operator))]
+  return [first, extended(first, written(childPlan(bad, {}, { ...bad.body, evidence: [] }, operator)))]
 }
 
 const withFlags = ({ spec }: PlanBody) => ({
@@ -76,12 +80,12 @@ const higherSerial: readonly Forgery[] = [
   ],
 ]
 
-describe('at level 3', () => {
+describe('with plans that prove their settings', () => {
   /** The chain before any request, and after each: a second key, its settings, a ban, and the end of the first key. */
   const chains: Chain[] = []
   const newest = () => chains.at(-1)!
   beforeAll(() => {
-    const cluster = active(3)
+    const cluster = active()
     const { spec } = planOf(cluster)!.body
     const access = { kind: 'access', admission: 'open', secret: '' } as const
     const { image, config, pace } = rolloutOf({})
@@ -157,34 +161,33 @@ describe('at level 3', () => {
   })
 })
 
-describe('at level 2, whose plans carry no signatures', () => {
+describe('from a stored plan of level 2, which carries no signatures', () => {
+  function atLevel2(plan: ClusterPlan): ClusterPlan {
+    const { provenance: _, ...body } = plan.body
+    const { baseline: __, ...header } = plan.header
+    return { header: { ...header, level: 2, bodyHash: bodyHash(body, operator) }, body }
+  }
+
   let held: Chain
   beforeAll(() => {
-    held = active(2).view(0).chain
+    const { newest } = active().view(0).chain
+    held = extended(
+      { ...emptyChain, newest },
+      atLevel2({ ...newest!.plan, header: { ...newest!.plan.header, generation: 0 } }),
+    )
+  })
+
+  it('a node follows plans that change no setting', () => {
+    for (const chain of forged(held, () => ({}), atLevel2)) expect(verdict(held, chain)).toBeUndefined()
   })
 
   it.each(sameSerial)('nobody follows a plan after one with other %s under the same serial', (_, change) => {
-    expect(verdict(held, forged(held, change)[1])).toBeDefined()
+    expect(verdict(held, forged(held, change, atLevel2)[1])).toBeDefined()
   })
 
   it.each(higherSerial)('a node that has refused %s refuses the plans after it', (_, change) => {
-    const [bad, later] = forged(held, change)
+    const [bad, later] = forged(held, change, atLevel2)
     expect(verdict(held, bad)).toBeDefined()
     expect(verdict(held, later, { generation: bad.headers.length - 1, hash: bad.hash })).toBeDefined()
-  })
-
-  it('a node that was off follows what the operator changed meanwhile, and the rise to level 3', () => {
-    const cluster = active(2)
-    cluster.kill(2)
-    const { spec } = planOf(cluster)!.body
-    order(cluster, 0, { kind: 'spec', serial: 1, spec: { ...spec, controlPlane: 5 } })
-    cluster.run(5_000)
-    order(cluster, 0, { kind: 'ban', subjects: [virtualId(7)] })
-    cluster.run(5_000)
-    cluster.start(2)
-    for (const host of [0, 1, 2]) cluster.tell(host, { kind: 'proven' })
-    cluster.run(20_000)
-    expect(planOf(cluster, 2)).toMatchObject({ header: { level: 6 }, body: { operatorSerial: 1 } })
-    for (const from of [emptyChain, held]) expect(verdict(from, cluster.view(0).chain)).toBeUndefined()
   })
 })

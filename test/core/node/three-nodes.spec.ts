@@ -5,7 +5,7 @@ import { presentAccess } from '../../../src/agent/api/present-access.ts'
 import { faultsOf, isUpToDate } from '../../../src/agent/features/nodes/reconciler.ts'
 import { accessText } from '../../../src/cli/commands/access-text.ts'
 import { accessOf, accessSettingsOf } from '../../../src/core/model/access.ts'
-import { announce } from '../../../src/core/model/level.ts'
+import { announce, levelMax, levelMin } from '../../../src/core/model/level.ts'
 import { settingsDigest, settingsIn } from '../../../src/core/model/settings.ts'
 import type { NodeInit } from '../../../src/core/node/node-view.ts'
 import { refuseRollout } from '../../../src/core/node/rollout-requests.ts'
@@ -160,11 +160,11 @@ describe('a ban', () => {
     expect(cluster.view(3).door.blocked).toEqual({ '10.77.0.2': idsOf(1) })
   })
 
-  it('of a server with muster 0.2.0 lets the others reach level 6', () => {
-    const cluster = three((index) => ({ facts: factsOf(index, {}, announce('0', 2)) }))
+  it('of a server with the previous release lets the others reach the highest level', () => {
+    const cluster = three((index) => ({ facts: factsOf(index, {}, announce('0', levelMin)) }))
     order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })
     for (const host of [0, 2]) cluster.tell(host, { kind: 'proven' })
-    expect(cluster.run(30_000, () => planOf(cluster)!.header.level === 6)).toBe(true)
+    expect(cluster.run(30_000, () => planOf(cluster)!.header.level === levelMax)).toBe(true)
     expect(members(cluster)).toEqual([0, 1, 2])
   })
 
@@ -228,13 +228,6 @@ describe('a request about access', () => {
     cluster.kill(0)
     for (const host of [1, 2]) cluster.start(host)
     expect(cluster.run(60_000, () => accessOf(planOf(cluster, 1)!.body).secret === secret)).toBe(true)
-  })
-
-  it('is refused while a node runs muster 0.1.0', () => {
-    const cluster = three((index) => (index === 2 ? { facts: factsOf(index, {}, '0.1.0') } : {}))
-    const refused = { accepted: false, reason: 'OlderMachines' }
-    expect(changeAccess(cluster, 0, { admission: 'approve' })).toMatchObject(refused)
-    expect(order(cluster, 0, { kind: 'ban', subjects: idsOf(1) })).toMatchObject(refused)
   })
 
   it('is shown while it waits, and is not merged with one from beyond a partition', () => {
@@ -382,7 +375,7 @@ describe('version skew', () => {
   const image = { id: 'b1', version: '0.3.0', pieces: '', bytes: 1, k3sVersion: 'v1.36.3+k3s1' }
   const refusal = (change: object, k3sVersion: string, without: readonly string[] = []) => {
     const rollout = { serial: 1, image, without }
-    const plan = { header: { level: 2 }, body: { assignments: [{ nodeId: 'b' }], rollout, operatorKey } }
+    const plan = { body: { assignments: [{ nodeId: 'b' }], rollout, operatorKey } }
     const view = { members: [{ record: { nodeId: 'b', facts: { k3sVersion } } }] }
     const request = { serial: 2, image, without: [], ...change }
     return refuseRollout(request as never, plan as never, view as never)?.reason

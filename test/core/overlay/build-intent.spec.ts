@@ -27,7 +27,7 @@ const body = {
 } as unknown as PlanBody
 
 function member(nodeId: string, endpoints: readonly string[], key = nodeId.repeat(64)): MemberView {
-  const facts = { version: '0.2.0+level2', localNetworks: [] }
+  const facts = { localNetworks: [] }
   const record = { nodeId, facts, endpoints, overlayPort: 7_947, overlayKey: key }
   return { record, liveness: 'dead', since: 0 } as unknown as MemberView
 }

@@ -2,11 +2,9 @@
 import { describe, expect, it } from 'vitest'
 import { advanced, withChannel } from '../../../src/core/model/channel.ts'
 import type { ShownChannel, SignedRelease } from '../../../src/core/model/channel.ts'
-import { announce, levelMax } from '../../../src/core/model/level.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
 import type { Release, Rollout, RolloutSettings } from '../../../src/core/model/rollout.ts'
 import { rolloutOf, withStickImage, writeShown } from '../../../src/core/model/rollout.ts'
-import { refuseRequest } from '../../../src/core/node/signed-requests.ts'
 import { pollersOf } from '../../../src/core/planner/channel.ts'
 import { childPlan } from '../../../src/core/planner/draft.ts'
 import { judge, judgeAlone } from '../../../src/core/planner/judge.ts'
@@ -32,8 +30,8 @@ function pushed(version: string, key = imageKey): SignedRelease {
 }
 
 class FollowingSite extends Site {
-  constructor(change: Partial<RolloutSettings> = {}, level = levelMax) {
-    super(4, { controlPlane: 3 }, () => ({ version: announce('0.3.0', level) }))
+  constructor(change: Partial<RolloutSettings> = {}) {
+    super(4, { controlPlane: 3 })
     for (const id of nodes(4)) this.set(id, { phase: 'k3s-ready' })
     this.born().settle()
     this.request(change)
@@ -192,18 +190,6 @@ describe('a channel', () => {
     expect(pollers()).toEqual(nodes(2))
     for (const id of nodes(4)) site.set(id, { specKeys: { image, channel: 'failed no route' } })
     expect(pollers()).toEqual(nodes(3))
-  })
-})
-
-it.each<Partial<RolloutSettings>>([
-  { channel: { ...channel, isDelegated: true } },
-  { restart: { at: 'noon', imageId: '', nodes: [] } },
-  { ignoresHoldsIn: 1 },
-])('keeps %j from nodes that cannot read it', (change) => {
-  const [statement] = new FollowingSite(change).newest.body.evidence.map((one) => one.statement)
-  const older = new FollowingSite({}, 4)
-  expect(refuseRequest(statement!, older.newest, undefined as never)).toMatchObject({
-    reason: 'OlderMachines',
   })
 })
 

@@ -1,15 +1,11 @@
-// Proves that a cluster raises its level when each of its machines understands the next one, and not before; that a plan
-// of level 1 has the forms that muster 0.1.0 reads, and one of level 2 says the same in codes.
+// Proves that a cluster raises its level when each of its machines understands the next one, and not before, and that
+// none is founded below the oldest supported level.
 import { describe, expect, it } from 'vitest'
-import { isCause } from '../../../src/core/model/cause.ts'
-import { encodeCanonical, decodeStrict } from '../../../src/core/model/codec.ts'
-import { announce, announced, levelMax, levelOf } from '../../../src/core/model/level.ts'
-import { changeOf } from '../../../src/core/model/plan.ts'
-import { certifiedPlanCodec } from '../../../src/core/model/wire.ts'
-import { Site, node, operatorKey } from './site.ts'
+import { announce, announced, levelMax, levelMin, levelOf } from '../../../src/core/model/level.ts'
+import { Site, node, nodes } from './site.ts'
 
-const old = { version: '0.1.0' }
-const today = { version: announce('0.2.0', levelMax) }
+const old = { version: announce('0', levelMin) }
+const today = { version: announce('0', levelMax) }
 
 type Versions = readonly { readonly version: string }[]
 
@@ -33,10 +29,9 @@ describe('the level of a cluster', () => {
     expect(levelOf(site.history[0]?.header)).toBe(levelMax)
   })
 
-  it('stays 1 beside one old machine, and rises in one plan when that is upgraded', () => {
+  it('stays beside one old machine, and rises in one plan when that is upgraded', () => {
     const site = settled([today, today, today, old])
-    expect(levelOf(site.chain())).toBe(1)
-    expect('level' in site.chain()).toBe(false)
+    expect(levelOf(site.chain())).toBe(levelMin)
     site.set(node(4), { facts: today })
     expect(site.next()).toMatchObject({ kind: 'propose', done: [{ code: 'level-raised', level: levelMax }] })
     site.propose()
@@ -48,7 +43,7 @@ describe('the level of a cluster', () => {
     const site = settled([today, today, today, old])
     site.kill(node(4))
     site.settle()
-    expect(levelOf(site.chain())).toBe(1)
+    expect(levelOf(site.chain())).toBe(levelMin)
   })
 
   it('does not rise in the plan that retires the last old machine, which has to read that plan', () => {
@@ -56,7 +51,7 @@ describe('the level of a cluster', () => {
     site.leave(node(6))
     site.settle()
     const retiring = site.history.find(({ body }) => body.retired.length > 0)
-    expect([levelOf(retiring?.header), levelOf(site.chain())]).toEqual([1, levelMax])
+    expect([levelOf(retiring?.header), levelOf(site.chain())]).toEqual([levelMin, levelMax])
     expect(retiring).toBeDefined()
   })
 
@@ -69,35 +64,23 @@ describe('the level of a cluster', () => {
   })
 })
 
-describe.each<readonly [string, Versions]>([
-  ['level 1', [today, today, today, old]],
-  ['the highest level', [today, today, today, today]],
-])('a plan of %s', (_name, versions) => {
-  it('names an addition and a removal that decide alike, and survives the wire', () => {
-    const site = settled(versions)
-    const server = site.servers()[1] ?? ''
-    site.kill(server)
-    const kinds = []
-    for (let round = 0; round < 4; round++) {
-      site.report()
-      if (site.next().kind === 'nothing') break
-      site.propose()
-      kinds.push(changeOf(site.chain())?.kind)
-      const whole = site.certified()
-      expect(decodeStrict(certifiedPlanCodec, encodeCanonical(whole))).toEqual(whole)
-    }
-    expect(kinds).toEqual(['remove', 'add', undefined])
+describe.each([1, levelMin - 1])('a machine that announces level %i', (level) => {
+  const facts = { version: announce('0', level) }
+
+  it('holds the charter back until it announces more', () => {
+    const site = new Site(4)
+    site.set(node(4), { facts })
+    expect(site.charter(nodes(3))).toMatchObject({
+      reason: 'OlderMachines',
+      message: expect.stringMatching(/^host-aae cannot take part/),
+    })
+    site.set(node(4), { facts: today })
+    expect(levelOf(site.born().chain())).toBe(levelMax)
   })
 
-  it('says that a machine was removed by order, and that one could not join', () => {
-    const site = settled(versions)
-    const worker = site.certified().plan.body.assignments.find(({ role }) => role === 'worker')?.nodeId ?? ''
-    site.kill(worker)
-    site.say(operatorKey, { kind: 'remove', ...site.base(), subject: worker, incarnation: 1 })
-    site.report()
-    site.propose()
-    const [grave] = site.certified().plan.body.retired
-    expect(isCause(grave?.reason ?? '', 'removed-by-order')).toBe(true)
-    expect(isCause(grave?.reason ?? '', 'could-not-join')).toBe(false)
+  it('does not once it is gone', () => {
+    const site = new Site(4)
+    site.set(node(4), { facts, liveness: 'dead' })
+    expect(site.charter(nodes(3))).toMatchObject({ plan: { header: { level: levelMin } } })
   })
 })

@@ -1,7 +1,6 @@
 // Proves who restarts when for a roll-out: one server at a time while the others are well, then workers, nobody after a
 // failure; and that the judge refuses a plan that gives turns in any other way.
 import { describe, expect, it } from 'vitest'
-import { announce, levelMax } from '../../../src/core/model/level.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { ClusterPlan } from '../../../src/core/model/plan.ts'
 import { planHash } from '../../../src/core/model/plan-hash.ts'
@@ -316,15 +315,7 @@ describe('the judge', () => {
 
 describe('a worker with an outdated configuration', () => {
   /** A server dies outside the maintenance window. All nodes have the configuration, except for one worker. */
-  function afterDeath({
-    count = 4,
-    index = 0,
-    change = {},
-    state = 'ready',
-    detail = '',
-    ofDead = 'done',
-    version = '0.4.0',
-  }) {
+  function afterDeath({ count = 4, index = 0, change = {}, state = 'ready', detail = '', ofDead = 'done' }) {
     const site = new UpgradedSite(count)
     const from = (Math.floor(site.clock / 60) + 600) % 1_440
     const pace = { ...settings.pace, window: { from, until: (from + 60) % 1_440 } }
@@ -333,7 +324,6 @@ describe('a worker with an outdated configuration', () => {
     for (const id of nodes(count)) site.show(id, 'done')
     const rollout = writeShown({ serial: 1, state: state as ReleaseState, detail })
     site.set(worker, {
-      facts: { version: announce(version, levelMax) },
       specKeys: { rollout, image: '1.0.0 aa bb 1' },
     })
     site.show(dead, ofDead as ReleaseState)
@@ -355,11 +345,6 @@ describe('a worker with an outdated configuration', () => {
       expect(site.servers()).toContain(worker)
     },
   )
-
-  it('is never promoted if its muster cannot withhold manifests', () => {
-    const { site, worker } = afterDeath({ change: { isPaused: true }, version: '0.3.0' })
-    expect(site.servers()).not.toContain(worker)
-  })
 
   it.each([0, 1])('is passed over for one that is up to date: %i', (index) => {
     const { site, worker, dead } = afterDeath({ count: 5, index })

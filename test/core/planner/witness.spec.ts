@@ -1,18 +1,15 @@
 // Proves that a witness completes a control plane, and is never its first, its only or its second member without an API.
 import { expect, it } from 'vitest'
-import { announce } from '../../../src/core/model/level.ts'
 import { mayLeave } from '../../../src/core/node/departure.ts'
 import { checkerOf } from '../../../src/core/planner/schedule.ts'
 import { node, nodes, Site } from './site.ts'
 
-const version = announce('0.3.0', 3)
-
 /** The witnesses come first, in a zone of their own, so that neither order nor zones hide a preference. */
 function siteOf(witnesses: number, full: number, controlPlane = 3): Site {
-  const site = new Site(witnesses + full, { controlPlane }, () => ({ version }))
+  const site = new Site(witnesses + full, { controlPlane })
   for (const id of nodes(witnesses + full)) site.set(id, { phase: 'k3s-ready' })
   for (const id of nodes(witnesses))
-    site.set(id, { facts: { version, zone: 'attic', roles: ['worker'] }, specKeys: { role: 'witness' } })
+    site.set(id, { facts: { zone: 'attic', roles: ['worker'] }, specKeys: { role: 'witness' } })
   return site
 }
 
@@ -86,15 +83,6 @@ it('keeps a server with an API even if both full ones are leaving', () => {
   site.settle()
   expect(site.servers()).toHaveLength(1)
   expect(site.servers()).not.toContain(node(1))
-})
-
-it('keeps a witness on standby until the last node of an older release is upgraded', () => {
-  const site = siteOf(1, 2)
-  site.set(node(3), { facts: { version: announce('0.2.0', 2) } })
-  expect(settled(site).servers()).toHaveLength(1)
-  site.set(node(3), { facts: { version } })
-  site.settle()
-  expect(site.servers()).toEqual(nodes(3))
 })
 
 it('runs the pre-reboot check on a server with an API', () => {
