@@ -2,7 +2,6 @@
 // looks best with the font Inter.
 import { fileURLToPath } from 'node:url'
 import { record } from '../simulations/dashboard/record.ts'
-import { escape } from '../simulations/pictures/page.ts'
 import { Board } from '../src/dashboard/board.ts'
 import { servePage } from '../src/dashboard/server.ts'
 import { screenOf, type Style } from '../src/site-view/screen.ts'
@@ -40,7 +39,12 @@ const terminal = screenOf(
   { columns: 80, rows: 25 },
 )
   .lines.map((line) =>
-    line.map(([text, style]) => `<span style="color:${colours[style]}">${escape(text)}</span>`).join(''),
+    line
+      .map(
+        ([text, style]) =>
+          `<span style="color:${colours[style]}">${text.replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</span>`,
+      )
+      .join(''),
   )
   .join('\n')
 

@@ -10,7 +10,7 @@ export function keep(plan: Plan, name: string): string {
   const file = `${directory}/${name}-${plan.seed}.json`
   mkdirSync(directory, { recursive: true })
   write(file, plan)
-  console.log(`a run with ${faultsOf(plan)} shows it: npm run sim -- --replay ${file} --picture run.html`)
+  console.log(`a run with ${faultsOf(plan)} shows it: npm run sim -- --replay ${file}`)
   return file
 }
 

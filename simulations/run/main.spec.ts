@@ -1,7 +1,7 @@
 // Proves that the simulator's command line ends with the right exit code and text, names and stores what fails, and
 // keeps its counts if interrupted.
 import { spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -101,12 +101,10 @@ describe('npm run sim', () => {
   )
 
   it(
-    'replays one run, from a seed and from a file, and draws it',
+    'replays one run, from a seed and from a file',
     async () => {
-      const page = join(directory, 'run.html')
-      const seed = await sim(['--replay', '2', '--nodes', '3', '--faults', 'clean', '--picture', page])
+      const seed = await sim(['--replay', '2', '--nodes', '3', '--faults', 'clean'])
       expect(seed).toMatchObject({ code: 0, stdout: expect.stringMatching(/seed 2: \d+ events .* digest /) })
-      expect(existsSync(page)).toBe(true)
       const corpus = fileURLToPath(new URL('../corpus/hostile-1.json', import.meta.url))
       const file = await sim(['--replay', corpus])
       expect(file).toMatchObject({ code: 0, stdout: expect.stringContaining('seed 1: ') })
@@ -115,16 +113,13 @@ describe('npm run sim', () => {
   )
 
   it(
-    'draws the first run of a scenario that failed, and stores it as it is',
+    'stores the first run of a scenario that failed as it is',
     async () => {
-      const page = join(directory, 'site.html')
       const file = scenario('never chartered')
-      const argv = ['--scenario', file, '--seeds', '2', '--seed-start', '5', '--picture', page]
+      const argv = ['--scenario', file, '--seeds', '2', '--seed-start', '5']
       const { code, stdout } = await sim(argv)
-      expect(stdout).toContain(`seed 5 is drawn in ${page}`)
       expect(stdout).toContain('--replay simulations/failures/site-5.json')
       expect(code).toBe(1)
-      expect(readFileSync(page, 'utf8')).toContain('<html')
       expect(stored('site-5.json')).toMatchObject({ nodes: 3, faults: [{ kind: 'stop' }] })
     },
     timeoutMs,
@@ -157,7 +152,7 @@ describe('npm run sim', () => {
     async () => {
       const argv = ['--seeds', '1', '--nodes', '40', '--faults', 'lossy']
       const { code, stdout } = await sim(argv, { interruptAt: 'shrinking it', bug: twoFound })
-      expect(stdout).toMatch(/--replay (\S+) .*\nshrinking it …\ninterrupted: the plan still has /)
+      expect(stdout).toMatch(/--replay \S+\nshrinking it …\ninterrupted: the plan still has /)
       expect(stored('S1-lossy-40-1.json').seed).toBe(1)
       expect(code).toBe(1)
     },

@@ -1,13 +1,10 @@
-import { execFileSync } from 'node:child_process'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import os from 'node:os'
 import { basename, extname } from 'node:path'
 import { parseArgs } from 'node:util'
 import { lackingCoverage, requirementOf } from '../checkers/required.ts'
 import { errorText, MusterError } from '../../src/errors/index.ts'
 import { runMutants } from '../mutants/run-mutants.ts'
-import { renderRun } from '../pictures/run-page.ts'
-import { renderSummary } from '../pictures/summary-page.ts'
 import type { Preset } from '../plan/fault-classes.ts'
 import { presets } from '../plan/fault-classes.ts'
 import { generatePlan } from '../plan/generate.ts'
@@ -26,11 +23,9 @@ const help = `npm run sim -- [options]
 Without options: 1000 runs of five machines with hostile faults. Ctrl-C ends them and keeps what was counted.
 
   --nodes N --seeds N [--seed-start S] [--faults NAME] [--expect N|auto] [--minutes M] [--workers N]
-  --replay SEED|FILE [--picture FILE.html]   one run again, told and drawn
+  --replay SEED|FILE                         one run again, with what happened in it
   --mutants [--only NAME]                    seeded bugs: each must be caught
   --scenario FILE [--seeds N]                a scenario file
-  --picture FILE                             a page (.html) about the run, or about all runs; of a scenario its first run,
-                                             or the first that failed
 
 faults: ${presets.join(', ')}
 Exit code 1: a promise was broken; the shrunk plan is on disk and the command to replay it is printed. Or: so many seeds
@@ -49,7 +44,6 @@ const options = {
   minutes: { type: 'string' },
   workers: { type: 'string', default: String(os.availableParallelism()) },
   replay: { type: 'string' },
-  picture: { type: 'string' },
   mutants: { type: 'boolean' },
   only: { type: 'string' },
   scenario: { type: 'string' },
@@ -130,13 +124,6 @@ async function scenario(file: string, seedStart: number): Promise<number> {
   // fail it for another reason.
   if (report.claims.at(-1)?.failures[0]?.seed === seed) await keepShrunk(plan, name, stopping.signal)
   else if (failures.length > 0) keep(plan, name)
-  if (values.picture !== undefined) {
-    endAtSignal()
-    const { result, trace } = simulate(plan, { record: true })
-    const failed = failures.filter((one) => one.seed === seed).map(({ text }) => text)
-    if (trace !== undefined) writeFileSync(values.picture, renderRun(trace, result, failed))
-    say(`seed ${seed} is drawn in ${values.picture}`)
-  }
   if (report.passed) return 0
   return failures.length === 0 && report.missing > 0 ? 2 : 1
 }
@@ -160,10 +147,6 @@ async function bulk(seedStart: number, workers: number): Promise<number> {
     },
   })
   say(report(tally))
-  if (values.picture !== undefined) {
-    const command = `npm run sim -- ${process.argv.slice(2).join(' ')}`
-    writeFileSync(values.picture, renderSummary(tally, `${command} (commit ${commit()})`))
-  }
   const first = tally.violations[0]
   if (first === undefined) {
     const isLacking = lacks(setting, tally)
@@ -202,7 +185,6 @@ function replay(what: string): number {
     : generatePlan({ ...settingOf(), seed: whole('replay') })
   const { result, trace } = simulate(plan, { record: true })
   for (const event of trace?.events ?? []) {
-    if (!['adoption', 'fault', 'crash', 'healed'].includes(event.kind)) continue
     const { node, text } = tell(event)
     say(`${time(event.at)}  ${node < 0 ? text : `machine ${node}: ${text}`}`)
   }
@@ -211,9 +193,6 @@ function replay(what: string): number {
   if (excused !== '' && plan.core.length > 0) say(`nothing was asked of liveness: ${excused}`)
   for (const { invariant, at, node, text } of result.violations) {
     say(`${time(at)}  ${invariant} broken at machine ${node}: ${text}`)
-  }
-  if (values.picture !== undefined && trace !== undefined) {
-    writeFileSync(values.picture, renderRun(trace, result))
   }
   return result.violations.length === 0 ? 0 : 1
 }
@@ -273,10 +252,6 @@ function minutes(text: string): number {
   const value = Number(text)
   if (!Number.isFinite(value) || value <= 0) throw new Error(`--minutes needs a number above 0, not ${text}`)
   return value
-}
-
-function commit(): string {
-  return execFileSync('git', ['describe', '--always', '--dirty'], { encoding: 'utf8' }).trim()
 }
 
 function time(ms: number): string {

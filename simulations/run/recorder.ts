@@ -8,7 +8,7 @@ import type { Trace, TraceEvent } from './trace.ts'
 /** A trace event without its time. */
 type Untimed<E> = E extends { readonly at: number } ? Omit<E, 'at'> : never
 
-/** Writes down what happens, for a picture. */
+/** Writes down what happens, for a replay. */
 export class Recorder implements Watcher {
   readonly #plan: Plan
   readonly #world: () => World

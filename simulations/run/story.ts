@@ -7,7 +7,7 @@ export interface Told {
   readonly text: string
 }
 
-/** Says what happened, for the text of a replay and for its picture. */
+/** Says what happened, for the text of a replay. */
 export function tell(event: TraceEvent): Told {
   switch (event.kind) {
     case 'boot':

@@ -108,12 +108,12 @@ export function addTally(into: Tally, from: Tally): void {
   into.violations = [...into.violations, ...from.violations]
 }
 
-/** The command that runs one seed of a setting again, with a picture. */
+/** The command that runs one seed of a setting again. */
 export function replayCommand({ nodes, faults, expect, minutes }: BulkSetting, seed: number): string {
   const parts = [`npm run sim -- --replay ${seed} --nodes ${nodes} --faults ${faults}`]
   if (expect !== undefined) parts.push(`--expect ${expect}`)
   if (minutes !== undefined) parts.push(`--minutes ${minutes}`)
-  return `${parts.join(' ')} --picture run.html`
+  return parts.join(' ')
 }
 
 function describeSetting({ nodes, faults, expect }: BulkSetting): string {

@@ -4,8 +4,6 @@ import { sample } from '../../test/support/sample.ts'
 import { planSchema } from '../plan/plan.ts'
 import type { Claim, HostLook, Look } from './claims.ts'
 import { claimForms, judgeClaim, readClaim, silent } from './claims.ts'
-import type { LabHands } from './lab.ts'
-import { impossibleInLab, labActions } from './lab.ts'
 import { loadScenario, readScenario } from './load.ts'
 import { formatReport, runScenario, simulateScenario } from './run.ts'
 import type { Scenario } from './schema.ts'
@@ -370,69 +368,5 @@ describe('operatorHost', () => {
     ['5m', 0],
   ])('at %s is the first machine that answers', (at, host) => {
     expect(operatorHost({ ...base, timeline }, spanMs(at))).toBe(host)
-  })
-})
-
-describe('the same file in a lab', () => {
-  it('names what cannot be done there', () => {
-    const timeline = [
-      { at: '1m', clone: 'h1' },
-      { at: '2m', pause: 'h1', for: '1s' },
-    ]
-    expect(impossibleInLab({ ...base, timeline, network: {} })).toEqual(['`clone` at 1m', '`network`'])
-    expect(impossibleInLab({ ...base, bootstrap: { voters: 'h1' } })).toEqual(['`bootstrap.voters`'])
-    expect(impossibleInLab(base)).toEqual([])
-  })
-
-  it('does the events in order, ends them, and puts back the partitions that go on', async () => {
-    const timeline = [
-      { at: '10s', partition: 'h1 / h2', for: '20s' },
-      { at: '20s', partition: 'h2 > h3' },
-      { at: '40s', start: 'h3' },
-      { at: '50s', power_cut: 'h1', for: '5s' },
-      { at: '60s', control_plane: 5 },
-      { at: '70s', leave: 'h2' },
-    ]
-    const done: string[] = []
-    const said: string[] = []
-    const note =
-      (verb: string) =>
-      async (host?: unknown): Promise<void> => {
-        done.push(host === undefined ? verb : `${verb} ${JSON.stringify(host)}`)
-      }
-    const hands: LabHands = {
-      start: note('start'),
-      stop: note('stop'),
-      cutPower: note('cut'),
-      wipe: note('wipe'),
-      pause: note('pause'),
-      resume: note('resume'),
-      partition: note('partition'),
-      heal: note('heal'),
-      exec: async (host, command) => {
-        done.push(`${host}: ${command.join(' ')}`)
-        return { code: command.includes('leave') ? 1 : 0, stdout: '', stderr: 'no other machine\n' }
-      },
-    }
-    const actions = labActions({ ...base, timeline }, '/operator.key')
-    const seconds = actions.map(({ atMs }) => atMs / 1_000)
-    expect(seconds).toEqual([0, 10, 20, 30, 40, 50, 55, 60, 70])
-    for (const { act } of actions) await act(hands, (line) => said.push(line))
-    const first = '{"left":["h1"],"right":["h2"],"direction":"both"}'
-    const second = '{"left":["h2"],"right":["h3"],"direction":"left-to-right"}'
-    expect(done).toEqual([
-      'start "h1"',
-      'start "h2"',
-      `partition ${first}`,
-      `partition ${second}`,
-      'heal',
-      `partition ${second}`,
-      'start "h3"',
-      'cut "h1"',
-      'start "h1"',
-      'h1: muster spec set controlPlane=5 --key /operator.key',
-      'h2: muster leave --no-wait',
-    ])
-    expect(said).toEqual(['h2 refuses `muster leave --no-wait`: no other machine'])
   })
 })

@@ -150,7 +150,7 @@ export interface K3sSurroundings {
   backup(machine: number, id: string): Snapshot | undefined
   /** Whether k3s can restore this backup, or the database of this member. */
   restores(source: string): boolean
-  /** Reports what happened, for checkers and pictures. */
+  /** Reports what happened, for checkers and traces. */
   tell(what: K3sEvent): void
 }
 
