@@ -129,13 +129,16 @@ describe('the rules', () => {
     expect(found.every(({ file }) => file === path)).toBe(true)
   })
 
-  it('report a cycle, even one that a type closes', () => {
-    const tree = new Map([
-      ['src/config/a.ts', "import { b } from './b.ts'\n"],
-      ['src/config/b.ts', "import type { A } from './a.ts'\n"],
-    ])
-    expect(findViolations(tree)).toMatchObject([{ rule: 'import-cycle', file: 'src/config/a.ts' }])
-  })
+  it.each(['src/config', 'simulations/world'])(
+    'report a cycle in %s, even one that a type closes',
+    (folder) => {
+      const tree = new Map([
+        [`${folder}/a.ts`, "import { b } from './b.ts'\n"],
+        [`${folder}/b.ts`, "import type { A } from './a.ts'\n"],
+      ])
+      expect(findViolations(tree)).toMatchObject([{ rule: 'import-cycle', file: `${folder}/a.ts` }])
+    },
+  )
 
   it('leave a clean tree alone', () => {
     const clean = new Map([

@@ -1,6 +1,6 @@
 import type { Question, User } from './access.ts'
 import { admit, authorize } from './access.ts'
-import { evict } from './eviction.ts'
+import { type DeleteOptions, evict } from './eviction.ts'
 import type { KubeObject, Objects, Place, Resource } from './objects.ts'
 import { ApiError, kinds } from './objects.ts'
 import { deletePod } from './pods.ts'
@@ -60,11 +60,6 @@ function notAllowed(): ApiError {
     'MethodNotAllowed',
     'the server does not allow this method on the requested resource',
   )
-}
-
-export interface DeleteOptions {
-  readonly gracePeriodSeconds?: number
-  readonly preconditions?: { readonly uid?: string }
 }
 
 async function list(objects: Objects, question: Question, query: URLSearchParams): Promise<object> {

@@ -1,7 +1,11 @@
-import type { DeleteOptions } from './api.ts'
 import type { KubeObject, Objects } from './objects.ts'
 import { ApiError, conditionOf } from './objects.ts'
 import { deletePod } from './pods.ts'
+
+export interface DeleteOptions {
+  readonly gracePeriodSeconds?: number
+  readonly preconditions?: { readonly uid?: string }
+}
 
 /** Deletes a pod if its disruption budget allows it (Kubernetes pkg/registry/core/pod/storage/eviction.go). */
 export async function evict(

@@ -1,8 +1,14 @@
 import { tokenOf } from '../../src/components/keys.ts'
 import { hex } from '../../src/core/model/bytes.ts'
 import { type Beliefs, demand, differences, plus } from './beliefs.ts'
-import type { Owner } from './owner.ts'
 import type { Machine } from './site/machine.ts'
+import type { Site } from './site/site.ts'
+
+/** Who looks at a site, with every key file by its public key. */
+export interface Observer {
+  readonly site: Site
+  readonly keyFiles: ReadonlyMap<string, string>
+}
 
 /** The secrets of the tokens in a text. Tokens with the same secret count as one. */
 export function secretsIn(text: string): readonly string[] {
@@ -10,7 +16,7 @@ export function secretsIn(text: string): readonly string[] {
 }
 
 /** What one node reports. */
-export async function observeNode({ site, keyFiles }: Owner, node: Machine): Promise<Beliefs> {
+export async function observeNode({ site, keyFiles }: Observer, node: Machine): Promise<Beliefs> {
   const { spec, history, items, banned } = await node.get('GET /v1/recovery')
   const access = await node.get('GET /v1/access')
   const rollout = await node.get('GET /v1/rollout')
@@ -43,7 +49,7 @@ export async function observeNode({ site, keyFiles }: Owner, node: Machine): Pro
 }
 
 /** What all running members report, once they are at rest. Throws a `Violation` if they are not, or disagree. */
-export async function observeSite(owner: Owner, contact: Machine): Promise<Beliefs> {
+export async function observeSite(owner: Observer, contact: Machine): Promise<Beliefs> {
   const { site } = owner
   demand(site.clusterCount === 1, 'one cluster', `${site.clusterCount} clusters are serving`)
   const { summary, openChange, items } = await contact.get('GET /v1/plan')

@@ -10,16 +10,23 @@ import { fromHex } from '../../src/core/model/bytes.ts'
 import { historyOf } from '../../src/core/model/epoch.ts'
 import { hasCode } from '../../src/errors/index.ts'
 import { type Beliefs, demand, isHeld, plus } from './beliefs.ts'
-import { secretsIn } from './observe.ts'
-import type { Owner } from './owner.ts'
+import { type Observer, secretsIn } from './observe.ts'
 import type { Machine } from './site/machine.ts'
+
+/** What the owner knows and believes. */
+interface OwnerView extends Observer {
+  readonly beliefs: Beliefs
+  readonly nodes: readonly Machine[]
+  readonly secrets: ReadonlySet<string>
+  readonly revoked: ReadonlySet<string>
+}
 
 // What follows from the beliefs, whatever the commands were. Each function throws a `Violation`.
 
 const stranger = nodeIdOf(new Uint8Array(32))
 
 /** Tries every key and token that the owner has ever had, and every banned identity. */
-export async function checkEntrances(owner: Owner, contact: Machine): Promise<void> {
+export async function checkEntrances(owner: OwnerView, contact: Machine): Promise<void> {
   const { keys, token, banned, authority } = owner.beliefs
   demand(owner.secrets.has(token), 'way in', 'the owner has never seen the valid token')
   demand(!owner.revoked.has(token), 'token', 'a token that was replaced is valid again')
@@ -66,7 +73,7 @@ export async function checkEntrances(owner: Owner, contact: Machine): Promise<vo
 }
 
 /** No node reboots for a rollout that is held, and no server takes the cluster back to an older manifest. */
-export function checkRestraint({ site, beliefs }: Owner, before: Beliefs): void {
+export function checkRestraint({ site, beliefs }: OwnerView, before: Beliefs): void {
   for (const { id, name } of site.rolloutReboots.splice(0))
     demand(!isHeld(before, id) || !isHeld(beliefs, id), 'held', `${name} rebooted for a rollout that is held`)
   const editions = site.appliedManifests.map(Number)
@@ -113,7 +120,7 @@ export function lastBackup(
 }
 
 /** The last backup is on four nodes, or on all, and exactly the valid keys open it. */
-export function checkLastBackup({ keyFiles }: Owner, nodes: readonly Machine[], found: Beliefs): void {
+export function checkLastBackup({ keyFiles }: OwnerView, nodes: readonly Machine[], found: Beliefs): void {
   const last = lastBackup(nodes, found.history, found.banned)
   if (last === undefined) {
     const isStarting = nodes.some(({ uptimeMs }) => uptimeMs < 40_000)

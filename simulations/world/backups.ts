@@ -10,7 +10,7 @@ import type { Snapshot } from './k3s-parts.ts'
 import { databaseOf } from './k3s-data.ts'
 import type { Machine } from './machine.ts'
 import { taggedDigest } from './tagged-crypto.ts'
-import type { World } from './world.ts'
+import type { Surroundings } from './surroundings.ts'
 
 /** The server that takes a backup, and three other nodes. */
 const holdersMax = 4
@@ -28,7 +28,7 @@ export interface Backup extends KnownBackup {
 
 /** The backups of a site. Taking and copying are modelled; pruning is the production function. */
 export class Backups {
-  readonly #world: World
+  readonly #world: Surroundings
   readonly #pruned: (machine: Machine, before: readonly Backup[], after: readonly Backup[]) => void
   readonly #random: Random
   /** By node, so that a wiped disk has none. */
@@ -38,7 +38,7 @@ export class Backups {
   readonly all: Backup[] = []
 
   constructor(
-    world: World,
+    world: Surroundings,
     pruned: (machine: Machine, before: readonly Backup[], after: readonly Backup[]) => void,
   ) {
     this.#world = world

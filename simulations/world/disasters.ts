@@ -3,9 +3,14 @@ import type { CertifiedHeader } from '../../src/core/model/plan.ts'
 import type { AtStep } from '../plan/plan.ts'
 import { Backups } from './backups.ts'
 import type { Machine } from './machine.ts'
-import { Rescuer } from './rescuer.ts'
+import { Rescuer, type RescuerWorld } from './rescuer.ts'
 import type { Watcher } from './watcher.ts'
-import type { World } from './world.ts'
+
+/** What disasters need of the world. */
+export interface DisasterWorld extends RescuerWorld {
+  boot(machine: Machine): void
+  powerOff(machine: Machine, why: string, downMs: number | undefined): void
+}
 
 /** How often a client writes to every cluster that answers, and after how many writes a backup is taken. */
 export const writeEveryMs = 1_000
@@ -13,7 +18,7 @@ const writesPerBackup = 7
 
 /** What a site with disasters has besides: writes to etcd, backups, a rescuer, and faults that wait for a step. */
 export class Disasters {
-  readonly #world: World
+  readonly #world: DisasterWorld
   readonly #watch: () => Required<Watcher>
   #waiting: readonly AtStep[] = []
   #isNextSourceBroken = false
@@ -26,7 +31,7 @@ export class Disasters {
   /** By node: whom it has cut off as banned, and in which cluster. */
   readonly bans = new Map<NodeId, Map<NodeId, string | undefined>>()
 
-  constructor(world: World, watch: () => Required<Watcher>) {
+  constructor(world: DisasterWorld, watch: () => Required<Watcher>) {
     this.#world = world
     this.#watch = watch
     this.backups = new Backups(world, (...what) => watch().pruned(...what))

@@ -14,8 +14,11 @@ import { baselineHash, baselineOf } from '../../src/core/planner/provenance.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
 import type { Random } from '../../src/core/model/random.ts'
 import type { Identity } from './identity.ts'
-import type { Lie } from './liar.ts'
+import type { Fault } from '../plan/plan.ts'
 import { signedBy } from './wishes.ts'
+
+/** How a member lies. */
+export type Lie = Extract<Fault, { kind: 'lie' }>['how']
 
 /** What a member that lies takes from its machine, and from others that lie with it. */
 export interface Spoils {

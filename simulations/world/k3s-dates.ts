@@ -1,13 +1,13 @@
 import type { CertificateDates, DateFindings } from '../../src/core/model/time-ports.ts'
 import { isJump, isValidAt } from '../../src/core/model/time-ports.ts'
-import type { World } from './world.ts'
+import type { Surroundings } from './surroundings.ts'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
 /** The certificate of each node's k3s, and the tokens of its pods. The CAs are valid at any date that muster accepts. */
 export class K3sDates {
-  readonly #world: World
+  readonly #world: Surroundings
   readonly #wallMs: (index: number) => number
   readonly #leaves = new Map<number, CertificateDates>()
   /** By machine: the wall clock minus virtual time when its pods got their tokens. */
@@ -15,7 +15,7 @@ export class K3sDates {
   /** How many certificates were replaced because they were invalid. */
   replaced = 0
 
-  constructor(world: World, wallMs: (index: number) => number) {
+  constructor(world: Surroundings, wallMs: (index: number) => number) {
     this.#world = world
     this.#wallMs = wallMs
   }

@@ -1,19 +1,14 @@
 import { voteClaim } from '../../src/core/consensus/electorate.ts'
-import type { Crypto } from '../../src/core/model/crypto.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { AcceptMessage, Message, ProposeMessage } from '../../src/core/model/message.ts'
 import type { CharterTerms, ClusterPlan } from '../../src/core/model/plan.ts'
 import { planHash } from '../../src/core/model/plan-hash.ts'
-import type { Random } from '../../src/core/model/random.ts'
 import type { SignedStatement } from '../../src/core/model/statement.ts'
 import { isShownTwin } from '../plan/beyond-premise.ts'
-import type { Fault } from '../plan/plan.ts'
-import type { Insider } from './insider.ts'
+import type { Lie } from './insider.ts'
+import type { LiarKit } from './liar-kit.ts'
 import { Smotherer } from './smotherer.ts'
 import { badTwin, validTwin } from './twins.ts'
-
-/** How a member lies. */
-export type Lie = Extract<Fault, { kind: 'lie' }>['how']
 
 /** Lies that give one vote two values: they count in w, as a copied disk does. */
 export const doubleVotes: ReadonlySet<Lie> = new Set<Lie>(['equivocate', 'two-faced', 'bad-plan'])
@@ -27,17 +22,6 @@ const floodCount = 8
 const replayMax = 32
 /** How many proposals a liar remembers, to vote for their twins. */
 const proposalsMax = 8
-
-/** What a liar has: its own genuine key, and none of others. */
-export interface LiarKit {
-  readonly self: NodeId
-  readonly crypto: Crypto
-  /** The public one, as every plan names it. */
-  readonly operatorKey: string
-  readonly random: Random
-  /** Left out: it is no member of the site. */
-  readonly insider?: Insider
-}
 
 /** A proposal and the other plan that the liar makes of it. */
 interface Twin {

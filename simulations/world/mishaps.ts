@@ -4,19 +4,37 @@ import type { Machine } from './machine.ts'
 import type { LinkFault } from './network.ts'
 import { Snapshots } from './snapshots.ts'
 import { Spells, troubleOf } from './spells.ts'
-import type { World } from './world.ts'
+import type { NodeId } from '../../src/core/model/ids.ts'
+import type { Disasters, DisasterWorld } from './disasters.ts'
+import type { Liars } from './liars.ts'
+import type { Operator } from './operator.ts'
+import type { Releaser } from './releaser.ts'
+import type { Systems } from './systems.ts'
+
+/** What faults act on. */
+interface MishapWorld extends DisasterWorld {
+  readonly disasters: Disasters
+  readonly liars: Liars
+  readonly operator: Operator
+  readonly releaser: Releaser
+  readonly systems: Systems
+  readonly identities: ReadonlyMap<NodeId, number>
+  readonly damaged: Set<number>
+  bootAfter(machine: Machine, downMs: number): void
+  countAmnesia(id: NodeId): void
+}
 
 /** Between an agent's goodbye and its end. */
 const goodbyeMs = 10
 
 /** What befalls the machines of a world: the faults of its plan, one at a time. */
 export class Mishaps {
-  readonly #world: World
+  readonly #world: MishapWorld
   readonly spells = new Spells()
   readonly #snapshots: Snapshots
   #nextCopy: number
 
-  constructor(world: World) {
+  constructor(world: MishapWorld) {
     this.#world = world
     this.#snapshots = new Snapshots(world.k3s, world.systems)
     this.#nextCopy = world.plan.nodes

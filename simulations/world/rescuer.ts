@@ -15,11 +15,20 @@ import type { NodeId } from '../../src/core/model/ids.ts'
 import type { SignedStatement, Statement } from '../../src/core/model/statement.ts'
 import { MusterError } from '../../src/errors/index.ts'
 import type { Command } from '../plan/plan.ts'
-import type { Backup } from './backups.ts'
+import type { Backup, Backups } from './backups.ts'
 import { makeOperator } from './identity.ts'
 import type { Machine } from './machine.ts'
 import { signedBy } from './wishes.ts'
-import type { World } from './world.ts'
+import type { AccessOperator } from './access-operator.ts'
+import type { OperatorKeys } from './operator-keys.ts'
+import type { Surroundings } from './surroundings.ts'
+
+/** What the rescuer needs of the world. */
+export interface RescuerWorld extends Surroundings {
+  readonly keys: OperatorKeys
+  readonly accessOperator: AccessOperator
+  readonly disasters: { readonly backups: Backups; readonly broken: Set<string> }
+}
 
 const requestId = 3_000_000
 const pollMs = 250
@@ -40,7 +49,7 @@ type Script<T = void> = Generator<number, T>
  * lost, and confirms everything.
  */
 export class Rescuer {
-  readonly #world: World
+  readonly #world: RescuerWorld
   #running = 0
   /** Every request for an epoch or a heal that was signed with an operator key. */
   readonly signed: Statement[] = []
@@ -49,7 +58,7 @@ export class Rescuer {
   /** Why the last command was refused. */
   refusal = ''
 
-  constructor(world: World) {
+  constructor(world: RescuerWorld) {
     this.#world = world
   }
 

@@ -4,7 +4,7 @@ import { ballotLeapMax, charterListMax } from '../../src/core/model/limits.ts'
 import type { Message } from '../../src/core/model/message.ts'
 import type { Ballot, CharterTerms, PlanHeader } from '../../src/core/model/plan.ts'
 import type { Statement } from '../../src/core/model/statement.ts'
-import type { LiarKit } from './liar.ts'
+import type { LiarKit } from './liar-kit.ts'
 
 /** A ballot that the smotherer heard of, and what it decides. */
 interface Heard {

@@ -8,7 +8,7 @@ import { dateAt } from './dates.ts'
 import { K3sDates } from './k3s-dates.ts'
 import type { Machine } from './machine.ts'
 import type { Watcher } from './watcher.ts'
-import type { World } from './world.ts'
+import type { Surroundings } from './surroundings.ts'
 
 const tickMs = 1_000
 /** How long NTP takes after a boot. */
@@ -33,7 +33,7 @@ interface Agent {
 /** The wall clocks of a site, and the agents that agree on the time and restart k3s for it. */
 export class WallClocks {
   readonly dates: K3sDates
-  readonly #world: World
+  readonly #world: Surroundings
   readonly #clocks: readonly Clocks[]
   readonly #agents = new Map<Machine, Agent>()
   /** By machine: when its agent last wanted a restart for the date. */
@@ -42,7 +42,7 @@ export class WallClocks {
   /** How often an agent has set its clock. */
   steps = 0
 
-  constructor(world: World, { machines, steps, absence }: NonNullable<Plan['clocks']>) {
+  constructor(world: Surroundings, { machines, steps, absence }: NonNullable<Plan['clocks']>) {
     this.#world = world
     this.dates = new K3sDates(world, (index) => this.wallMs(index))
     this.#clocks = machines.map(({ hasBattery, errorSeconds }) => ({

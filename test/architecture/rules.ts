@@ -207,7 +207,7 @@ export function findViolations(tree: SourceTree): readonly Violation[] {
       ...checkHttp(path, text),
       ...checkClientBoundary(path, text),
     ]),
-    ...findCycles(files.filter(({ path }) => path.startsWith('src/'))),
+    ...findCycles(files.filter(({ path }) => /^(src|simulations)\//.test(path))),
   ]
 }
 

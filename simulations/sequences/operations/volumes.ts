@@ -23,7 +23,7 @@ function shopRuns(owner: Owner): Promise<Machine> {
       'a move has not ended',
     )
     demand(shop.running !== undefined, 'data', 'the pod does not run')
-    return shop.running.on
+    return owner.site.machines.find((machine) => machine === shop.running?.on)!
   })
 }
 

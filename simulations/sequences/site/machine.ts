@@ -4,21 +4,41 @@ import { dirname, join, resolve } from 'node:path'
 import { runAgent } from '../../../src/agent/main.ts'
 import { callRoute } from '../../../src/api/call.ts'
 import type { CallRoute, ResponseOf } from '../../../src/api/routes.ts'
-import type { OperatorGate } from '../../../src/components/index.ts'
+import type { Components, ComponentsInit, OperatorGate } from '../../../src/components/index.ts'
 import type { BirthRecord } from '../../../src/core/identity/birth.ts'
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import { performReset } from '../../../src/os/install/reset.ts'
 import { systemPaths } from '../../../src/os/model/layout.ts'
 import { createInstaller } from '../../../src/os/wiring/installer.ts'
 import { type SiteConfig, siteConfigOfMachine } from '../../../src/os/site-config/site-config.ts'
+import type { K3sSite } from '../../world/k3s.ts'
 import type { Etcd, Snapshot } from '../../world/k3s-parts.ts'
 import { demand } from '../beliefs.ts'
 import { listeners } from '../sandbox/sockets.ts'
 import { Process, sleep } from '../sandbox/time.ts'
 import { type AppCluster, emptyCluster } from './apps.ts'
-import { componentsOf } from './components.ts'
-import { imageOf } from './images.ts'
-import type { Site } from './site.ts'
+import { imageOf, type Registry } from './images.ts'
+import type { Host, Lan } from './network.ts'
+import type { RolloutApi } from './rollout-api.ts'
+import type { Shop } from './shop.ts'
+
+type MachineComponents = Components & { readonly network: Host }
+
+/** What the machines of a site share. */
+export interface Premises {
+  readonly machines: readonly Machine[]
+  readonly lan: Lan
+  readonly registry: Registry
+  readonly k3s: K3sSite
+  readonly rolloutApi: RolloutApi
+  readonly appClusters: Map<string, AppCluster>
+  readonly shop: Shop | undefined
+  readonly clusterCount: number
+  readonly rolloutReboots: Machine[]
+  readonly appliedManifests: string[]
+  log(machine: Machine, message: string): void
+  componentsOf(machine: Machine, init: ComponentsInit): Promise<MachineComponents>
+}
 
 const bootMs = 1_000
 
@@ -28,7 +48,7 @@ export function newHardware(): Omit<BirthRecord, 'machineId' | 'diskSerial'> {
 
 /** A machine with the muster OS: a directory, and the production agent while it has power. */
 export class Machine {
-  readonly site: Site
+  readonly site: Premises
   readonly index: number
   /** Also its root directory. */
   readonly name: string
@@ -47,11 +67,11 @@ export class Machine {
   /** The site's file for new machines, while a window for network boot is open. */
   netbootFile: string | undefined
   /** Those of the agent's last start. */
-  components!: Awaited<ReturnType<typeof componentsOf>>
+  components!: MachineComponents
   operatorGate!: OperatorGate
   #process: Process | undefined
 
-  constructor(site: Site, index: number, siteFile: string) {
+  constructor(site: Premises, index: number, siteFile: string) {
     this.site = site
     this.index = index
     this.name = `m${index}`
@@ -163,7 +183,7 @@ export class Machine {
       { root: this.name, configFiles: [], k3sPath: undefined, services: 'process', logFormat: 'json' },
       new AbortController().signal,
       {
-        createComponents: async (init) => (this.components = await componentsOf(this, init)),
+        createComponents: async (init) => (this.components = await this.site.componentsOf(this, init)),
         logger: { debug: () => undefined, info: log, warn: log, error: log },
         listen: (accept) => void listeners.set(this.socket, { process: Process.current, accept }),
       },

@@ -6,8 +6,20 @@ import { isObject } from '../../../src/core/model/json.ts'
 import { defaultStorage, type LocalVolume } from '../../../src/core/model/volumes.ts'
 import { demand } from '../beliefs.ts'
 import { sleep } from '../sandbox/time.ts'
-import type { Machine } from './machine.ts'
-import type { Site } from './site.ts'
+
+/** A machine as the shop sees it. */
+interface ShopNode {
+  readonly name: string
+  readonly hasBooted: boolean
+  path(path: string): string
+}
+
+/** The site as the shop sees it. */
+interface ShopSite {
+  readonly running: readonly ShopNode[]
+  readonly clusterCount: number
+  log(node: ShopNode, message: string): void
+}
 
 const volumesPath = '/api/v1/persistentvolumes'
 export const claimsPath = '/api/v1/namespaces/shop/persistentvolumeclaims'
@@ -25,10 +37,10 @@ export class Shop {
   rewoundTo = 0
   /** While the owner accepts a loss: the numbers with which the pod may start instead. */
   accepted: readonly [from: number, to: number] | undefined
-  running: { readonly on: Machine; readonly volumes: readonly LocalVolume[] } | undefined
+  running: { readonly on: ShopNode; readonly volumes: readonly LocalVolume[] } | undefined
   isFrozen = false
   /** In a split site, the one machine whose API the objects stand for. */
-  onlyFor: Machine | undefined
+  onlyFor: ShopNode | undefined
   /** How long restic takes for one volume. */
   stepMs = 500
   /** Called before and after each step of a backup or a move. */
@@ -40,12 +52,12 @@ export class Shop {
   /** The claims whose replaced data the owner has given up by name. */
   readonly discarded = new Set<string>()
   /** Since etcd was restored, these have not started k3s anew, so no kubelet of theirs knows its objects. */
-  readonly behind = new Map<Machine, 'has old data' | 'is cleared'>()
-  readonly #site: Site
+  readonly behind = new Map<ShopNode, 'has old data' | 'is cleared'>()
+  readonly #site: ShopSite
   readonly #claims: readonly string[]
   #serial = 0
 
-  constructor(site: Site, claims: readonly string[] = ['db', 'log']) {
+  constructor(site: ShopSite, claims: readonly string[] = ['db', 'log']) {
     this.#claims = claims
     this.#site = site
   }
@@ -59,7 +71,7 @@ export class Shop {
     return /phase\\":\\"(\w+)/.exec(JSON.stringify(this.objects))?.[1] ?? 'done'
   }
 
-  async run(on: Machine): Promise<never> {
+  async run(on: ShopNode): Promise<never> {
     for (const [index, name] of this.#claims.entries()) {
       const volumeName = `pvc-${String(index).repeat(36)}`
       const path = `${defaultStorage}/${volumeName}_shop_${name}`
@@ -82,7 +94,7 @@ export class Shop {
 
   async ask(
     { path: url, method = 'GET', body = {} }: KubeRequest,
-    from: Machine,
+    from: ShopNode,
   ): Promise<KubeAnswer | undefined> {
     await sleep(5)
     if (this.#site.clusterCount === 0 || from !== (this.onlyFor ?? from)) return undefined
@@ -101,7 +113,7 @@ export class Shop {
   }
 
   /** Kubernetes collects the pods of a Node that is deleted, which no kubelet can finish any more. */
-  deleteNode({ name }: Machine): void {
+  deleteNode({ name }: ShopNode): void {
     const { nodeName } = (this.objects[podPath]?.spec ?? {}) as { nodeName?: string }
     if (nodeName === name) delete this.objects[podPath]
   }
@@ -137,7 +149,7 @@ export class Shop {
     return 201
   }
 
-  get #nodes(): readonly Machine[] {
+  get #nodes(): readonly ShopNode[] {
     return this.onlyFor ? [this.onlyFor] : this.#site.running
   }
 
@@ -185,7 +197,7 @@ export class Shop {
       this.#start(on, volumes)
   }
 
-  #start(on: Machine, volumes: readonly LocalVolume[]): void {
+  #start(on: ShopNode, volumes: readonly LocalVolume[]): void {
     const [found = -1, other = found] = volumes.map(({ path }) =>
       Number(readFileSync(on.path(`${path}/rows`), 'utf8')),
     )

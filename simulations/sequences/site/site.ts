@@ -1,20 +1,22 @@
 import { K3sSite } from '../../world/k3s.ts'
 import { Process, sleep } from '../sandbox/time.ts'
+import { componentsOf } from './components.ts'
 import { Registry } from './images.ts'
-import { Machine } from './machine.ts'
+import { Machine, type Premises } from './machine.ts'
 import { Lan } from './network.ts'
 import { RolloutApi } from './rollout-api.ts'
 import type { Shop } from './shop.ts'
 import type { AppCluster } from './apps.ts'
 
 /** The machines, and what they share. It lives in the current directory. */
-export class Site {
+export class Site implements Premises {
   readonly appClusters = new Map<string, AppCluster>()
   readonly machines: Machine[] = []
   readonly lan = new Lan()
   readonly registry = new Registry()
   readonly rolloutApi = new RolloutApi()
   readonly k3s: K3sSite
+  readonly componentsOf = componentsOf
   /** What the owner did. The indented lines are what commands printed and agents logged. */
   readonly story: string[] = []
   /** The machines that a rollout has rebooted. */
@@ -86,7 +88,7 @@ export class Site {
     this.story.push(line)
   }
 
-  log({ name }: Machine, message: string): void {
+  log({ name }: Pick<Machine, 'name'>, message: string): void {
     this.tell(`    ${(this.#timeline.now / 1_000).toFixed(1)} ${name}: ${message}`)
   }
 
