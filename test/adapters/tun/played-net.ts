@@ -6,7 +6,6 @@ import { nativeBytes } from '../../../src/adapters/tun/native-bytes.ts'
 import { LocalPlane } from '../../../src/adapters/tun/data-plane.ts'
 import { TunOverlay } from '../../../src/adapters/tun/overlay-device.ts'
 import type { LinkIntent, LinkReport } from '../../../src/core/overlay/links.ts'
-import { frameKinds, readFrameHeader } from '../../../src/core/overlay/frame.ts'
 import { offloadHeaderBytes } from '../../../src/core/overlay/offload.ts'
 import type { OverlayIntent, OverlayPeer } from '../../../src/core/overlay/intent.ts'
 import type { UdpEndpoint } from '../../../src/core/overlay/path.ts'
@@ -42,8 +41,6 @@ export class PlayedNode {
   /** Packets that its device was given. */
   received = 0
   readonly packets: { readonly bytes: Uint8Array; readonly isPartial: boolean }[] = []
-  /** A program of the released version, which knows only frames with a whole packet. */
-  isReleased = false
   key = ''
   /** What its record says of it as a relay. */
   relay: OverlayPeer['relay']
@@ -60,7 +57,6 @@ export class PlayedNode {
       ends: {
         bind: async (_, { onDatagrams, onDrained }) => {
           this.onDatagram = (datagram, host, from) => {
-            if (this.isReleased && !isWhole(datagram)) return
             onDatagrams(native(datagram), datagram.length, datagram.length, { host, port: from })
             onDrained()
           }
@@ -175,7 +171,6 @@ export class PlayedNode {
     const at = Date.now()
     if (this.#taken.at !== at) this.#taken = { at, count: 0 }
     if (this.#taken.count++ >= this.takesPerLook) return false
-    if (this.isReleased && !isWhole(datagram)) return true
     const from = this.hosts.find((host) => networkOf(host) === networkOf(to.host)) ?? ''
     this.sent.push({ from, to: to.host, bytes: datagram.length })
     net.carry(datagram, from, to, this, isShortLived)
@@ -211,10 +206,6 @@ export class PlayedNet {
   async connect(_from: PlayedNode, _to: readonly UdpEndpoint[]): Promise<Duplex> {
     throw new Error('connection refused')
   }
-}
-
-function isWhole(frame: Uint8Array): boolean {
-  return readFrameHeader(frame)?.kind === frameKinds.packet
 }
 
 function networkOf(host: string): string {
