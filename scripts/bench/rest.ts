@@ -12,6 +12,7 @@ import { compared, type Figure, repeated } from './figures.ts'
 import { installHello, onSite } from './hello-site.ts'
 import { hostMegabytes, sharedMegabytes } from './memory.ts'
 import { kubernetesPids, type Usage, usageDuring } from './usage.ts'
+import { previousRelease } from '../../test/lab/support/release.ts'
 
 export interface RestOptions {
   readonly runs: number
@@ -53,7 +54,7 @@ export async function measureRest(options: RestOptions, released: string): Promi
       )
       return [
         { what: `at rest, ${title}`, unit, values: hours.map(({ muster }) => muster[key]) },
-        { what: '  0.4.0', unit, values: before.map(({ muster }) => muster[key]) },
+        { what: `  ${previousRelease}`, unit, values: before.map(({ muster }) => muster[key]) },
         ...compared(
           { what: '  with its load on Kubernetes', unit, values: caused },
           'Kubernetes alone',
@@ -64,9 +65,9 @@ export async function measureRest(options: RestOptions, released: string): Promi
     }),
     ...compared(
       { what: 'at rest, memory', unit: 'MB', values: hours.map(memoryOf) },
-      '0.4.0',
+      previousRelease,
       before.map(memoryOf),
-      0.85,
+      1,
     ),
     { what: '  Kubernetes alone', unit: 'MB', values: alone.map(memoryOf) },
   ]

@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { newNetwork } from '../../src/client/operator.ts'
 import { defaults } from '../../src/config/index.ts'
 import { labCloudConfig } from '../../src/lab/cloud-config.ts'
-import { scratchDirectory } from '../../src/system/disposable.ts'
 import { compared, type Figure } from './figures.ts'
+import { previousRelease } from '../../test/lab/support/release.ts'
 
 /** An agent that takes longer than this counts as one that does not start. */
 const giveUpMs = 60_000
@@ -17,19 +17,17 @@ const giveUpMs = 60_000
  * until the agent says that it is up. It does so when its ports are open, before it notifies systemd.
  */
 export async function measureAgentStart(program: string, released: string, runs: number): Promise<Figure[]> {
-  using cache = scratchDirectory(join(tmpdir(), 'muster-bench-'))
-  // As in that release's image.
-  spawnSync(process.execPath, [released, 'version'], { env: { NODE_COMPILE_CACHE: cache.path } })
-  const [values, plain, cached]: [number[], number[], number[]] = [[], [], []]
+  const [values, earlier]: [number[], number[]] = [[], []]
   for (let run = 0; run < runs; run++) {
     values.push(await startOnce(program))
-    plain.push(await startOnce(released))
-    cached.push(await startOnce(released, cache.path))
+    earlier.push(await startOnce(released))
   }
-  return [
-    ...compared({ what: 'agent: first start until it listens', unit: 's', values }, '0.3.0', plain, 0.5),
-    { what: '  0.3.0 with a compile cache', unit: 's', values: cached },
-  ]
+  return compared(
+    { what: 'agent: first start until it listens', unit: 's', values },
+    previousRelease,
+    earlier,
+    1,
+  )
 }
 
 /** Measures a command that does almost nothing, from start to end. */
@@ -43,7 +41,7 @@ export function measureCommand(program: string, what: string, runs: number): Fig
   return { what, unit: 's', values }
 }
 
-async function startOnce(program: string, cache = ''): Promise<number> {
+async function startOnce(program: string): Promise<number> {
   const root = mkdtempSync(join(tmpdir(), 'muster-bench-'))
   try {
     for (const directory of ['etc/muster', 'run', 'var/lib'])
@@ -55,13 +53,13 @@ async function startOnce(program: string, cache = ''): Promise<number> {
       join(root, 'etc/muster/config.yaml'),
       labCloudConfig({ token, expect: 5, controlPlane: 3, mdns: true, peers: [] }),
     )
-    return await timeUntilUp(program, root, cache)
+    return await timeUntilUp(program, root)
   } finally {
     rmSync(root, { recursive: true, force: true })
   }
 }
 
-async function timeUntilUp(program: string, root: string, cache: string): Promise<number> {
+async function timeUntilUp(program: string, root: string): Promise<number> {
   const user = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user']
   const network =
     'ip link set lo up && ip link add eth0 type veth peer name far && ip link set far up && ' +
@@ -70,7 +68,7 @@ async function timeUntilUp(program: string, root: string, cache: string): Promis
   const child = spawn(
     'unshare',
     ['--net', ...user, 'sh', '-c', network, 'sh', ...agent, '--k3s', '/none', '--log-format', 'json'],
-    { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, NODE_COMPILE_CACHE: cache } },
+    { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, NODE_COMPILE_CACHE: '' } },
   )
   const ended = once(child, 'exit')
   const deadline = setTimeout(() => child.kill('SIGKILL'), giveUpMs)

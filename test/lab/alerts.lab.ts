@@ -1,33 +1,36 @@
-// Proves with real agents that a real Alertmanager and a real ntfy get one alert and one all-clear for each fault, and
-// nothing during a good rollout. Needs root.
-import { mkdirSync, writeFileSync } from 'node:fs'
+// Proves with real agents that a real ntfy and a real Alertmanager get one alert and one all-clear for each fault, and
+// nothing during a good rollout; and that a site reports itself to its fleet, also without quorum. Needs root.
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
-import { expect, it } from 'vitest'
+import { afterAll, describe, expect, it } from 'vitest'
 import type { AlertList } from '../../src/api/alert-resources.ts'
 import { gateway } from '../../src/lab/addresses.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { scratchDirectory } from '../../src/system/disposable.ts'
 import { type AlertReceivers, startAlertReceivers } from '../support/alert-receivers.ts'
-import { statuses, until, withLab } from '../support/site.ts'
+import { statuses, withLab } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { labConfig } from './support/config.ts'
-import { configure } from './support/gater.ts'
-import { isReady } from './support/kubernetes.ts'
+import { configure, order } from './support/gater.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { atGateway } from './support/registry.ts'
-import { releasedProgram } from './support/release.ts'
 import { imageIn, rolloutUntil, upgraded } from './support/rollout.ts'
+import { newNetwork, writeOperatorKey } from '../../src/client/operator.ts'
+import { labCloudConfig } from '../../src/lab/cloud-config.ts'
+import { operatorKeyOf } from '../../src/lab/operator.ts'
+import { operatorOf, promotions } from './alerts/fleet.ts'
+import { settled } from './support/disasters.ts'
+import { oneLab } from './support/scenarios.ts'
 
 const address = gateway.address4
 const urls = { ntfy: `http://${address}:8080/secret-topic`, alertmanager: `http://${address}:9093` }
 const patience = { timeout: 120_000 * timeFactor, interval: 2_000 }
 
-it.skipIf(isSkipped).each(['ntfy', 'alertmanager'] as const)(
-  `%s hears of each fault once${skipNote}`,
-  async (format) => {
+it.skipIf(isSkipped)(
+  `ntfy hears of each fault once${skipNote}`,
+  async () => {
+    const format = 'ntfy'
     using images = scratchDirectory(join(tmpdir(), 'muster-alerts-'))
     const alerts = {
       format,
@@ -95,42 +98,57 @@ it.skipIf(isSkipped).each(['ntfy', 'alertmanager'] as const)(
   600_000 * timeFactor,
 )
 
-it.skipIf(isSkipped)(
-  `a witness calls for help, also for a server of 0.4.0${skipNote}`,
-  async () => {
-    expect(releasedProgram('0.4.0'), 'this checkout lacks the history').toBeDefined()
-    const program = [process.execPath, fileURLToPath(new URL('fixtures/either-release.ts', import.meta.url))]
-    const config = labConfig('{expect: 3}', '  timers: {boot_grace: 5s, promote_after: 5s}\n')
-    const alerts = `  alerts: { format: ntfy, webhook_url: '${urls.ntfy}', after: ${20 * timeFactor}s }\n`
-    await withLab({ name: 'alerts-mixed', nodes: 3, program, config, startAgents: false }, async (lab) => {
-      using servers = await startAlertReceivers({ address, ports: [8_080, 9_093], enter: atGateway(lab) })
-      writeFileSync(join(lab.hosts[0]!.root, 'old-release'), '0.4.0')
-      configure(lab, 'h2', config + alerts)
-      configure(lab, 'h3', `${config}${alerts}  roles: [witness]\n`)
-      await Promise.all(lab.hosts.map(({ name }) => lab.start(name)))
-      await until(
-        lab,
-        'three ready servers',
-        240,
-        (said) =>
-          [...said.values()].filter((each) => isReady(each) && each.assignment?.role === 'control-plane')
-            .length === 3,
-      )
-      const expected: string[] = []
-      for (const [status, change] of [
-        ['firing', 'cutPower'],
-        ['resolved', 'start'],
-      ] as const) {
-        await Promise.all(['h1', 'h2'].map((host) => lab[change](host)))
-        expected.push(
-          ...['NodeUnreachable h1', 'NodeUnreachable h2', 'QuorumLost'].map((each) => `${status} ${each}`),
-        )
-        await expect.poll(async () => (await heardBy(servers, 'ntfy')).toSorted(), patience).toEqual(expected)
-      }
-    })
-  },
-  600_000 * timeFactor,
-)
+describe('two servers and a witness, with Alertmanager and a directory for their status', () => {
+  const share = scratchDirectory(join(tmpdir(), 'muster-share-'))
+  afterAll(() => share[Symbol.dispose]())
+  const alerts = { format: 'alertmanager', webhook_url: urls.alertmanager, after: `${20 * timeFactor}s` }
+  const backup = '  backup: { directory: /share }\n'
+  const more = `  timers: {boot_grace: 5s, promote_after: 5s}\n  alerts: ${JSON.stringify(alerts)}\n${backup}`
+  const { token, operatorKey } = newNetwork({ name: 'lab' })
+  const config = labCloudConfig({ token, expect: 3, controlPlane: 3, mdns: true, peers: [], more })
+  const scenario = oneLab({ name: 'calling', nodes: 3, config, startAgents: false })
+  let servers: AlertReceivers
+  afterAll(() => servers?.[Symbol.dispose]())
+
+  scenario('report to the fleet, also with a new token', async (lab) => {
+    servers = await startAlertReceivers({ address, ports: [8_080, 9_093], enter: atGateway(lab) })
+    const { fleet, itemOf } = operatorOf(lab)
+    const file = join(lab.state.directory, 'config.yaml')
+    await writeOperatorKey(operatorKeyOf(lab.state), operatorKey)
+    for (const { root } of lab.hosts) symlinkSync(share.path, join(root, 'share'))
+    configure(lab, 'h3', `${config}  roles: [witness]\n`)
+    await Promise.all(lab.hosts.map(({ name }) => lab.start(name)))
+    await settled(lab, ['h1', 'h2', 'h3'], 3)
+    await fleet(`add ${file} --name shop --directory ${share.path}`)
+    await expect.poll(() => fleet('status -o wide'), patience).toMatch(/shop +healthy .* 3\/3 /)
+
+    const backups = (): readonly string[] => readdirSync(share.path).filter((name) => name.endsWith('.age'))
+    const before = backups()
+    await muster(lab, `backup create ${lab.state.directory}/backup.age`)
+    await expect.poll(() => backups().some((name) => !before.includes(name)), patience).toBe(true)
+    await expect.poll(() => itemOf('shop'), patience).toMatchObject({ state: 'healthy' })
+
+    const next = (await order(lab, 'h1', ['token', 'rotate'])).trim()
+    await expect.poll(() => fleet('status'), patience).toContain('If the site has a new token')
+    writeFileSync(file, `#cloud-config\nmuster:\n  token: ${next}\n${backup}`)
+    await fleet(`add ${file}`)
+  })
+
+  scenario('the witness alone calls for help, and tells the fleet', async (lab) => {
+    const faults = ['NodeUnreachable h1', 'NodeUnreachable h2', 'QuorumLost']
+    const heard = async (): Promise<readonly string[]> => (await heardBy(servers, 'alertmanager')).toSorted()
+    const all = (status: string): readonly string[] => faults.map((fault) => `${status} ${fault}`)
+    const problems = async (): Promise<readonly string[] | undefined> =>
+      (await operatorOf(lab).itemOf('shop')).status?.problems.map(({ name }) => name)
+    await Promise.all(['h1', 'h2'].map((host) => lab.cutPower(host)))
+    await expect.poll(heard, patience).toEqual(all('firing'))
+    await expect.poll(problems, patience).toContain('QuorumLost')
+    await Promise.all(['h1', 'h2'].map((host) => lab.start(host)))
+    await expect.poll(heard, patience).toEqual([...all('firing'), ...all('resolved')])
+  })
+})
+
+describe('a fleet', promotions)
 
 /** An alert is sent again if its sender dies before another node knows of the delivery. So this waits until h3 knows. */
 async function cutAfterSending(lab: Lab, host: string): Promise<void> {

@@ -1,5 +1,5 @@
 // Proves docs/guides/recovery.md: its commands lead from each disaster to a working site that has its objects. One site of three
-// servers goes through all of them.
+// servers goes through all of them, and one of two machines through those that differ there.
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,7 +13,6 @@ import type { Finished } from '../../src/lab/run.ts'
 import { pings, realK3s, type Said, until } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import {
-  commandsOf,
   deadAfterMs,
   expectSecrets,
   muster,
@@ -28,6 +27,9 @@ import {
 import { oneEtcd } from './support/etcd.ts'
 import { eventually, hostsOf } from './support/kubernetes.ts'
 import { oneLab } from './support/scenarios.ts'
+import { commandsOf } from './disasters/page.ts'
+import { cutPowerInFormation } from './disasters/blackout.ts'
+import { twoMachines } from './disasters/two-machines.ts'
 
 const all = ['h1', 'h2', 'h3']
 const key = ['--key', 'muster-operator.key']
@@ -36,10 +38,12 @@ const thief = fileURLToPath(new URL('fixtures/stolen-disk.ts', import.meta.url))
 describe('a site of three servers', () => {
   const { token, operatorKey } = newNetwork({ name: 'lab' })
   const config = `#cloud-config\nmuster:\n  token: ${token}\n  bootstrap: {expect: 3}\n${shortTimers}`
-  const scenario = oneLab({ name: 'disasters', nodes: 3, config })
+  const scenario = oneLab({ name: 'disasters', nodes: 3, config, network: 'no-route' })
   const [save, printConfig, restore] = commandsOf('All machines are lost')
 
-  scenario('bootstraps, and gets objects', async (lab) => {
+  scenario('bootstraps without a default route, although the power of all fails', cutPowerInFormation)
+
+  scenario('gets objects', async (lab) => {
     await writeOperatorKey(operatorKeyOf(lab.state), operatorKey)
     await startPods(lab, await whole(lab))
     await writeSecret(lab, 'first')
@@ -176,6 +180,8 @@ describe('a site of three servers', () => {
     rmSync(stolen, { recursive: true })
   })
 })
+
+describe('a server and a worker', twoMachines)
 
 function whole(lab: Lab): Promise<Said> {
   return settled(lab, all, 3)

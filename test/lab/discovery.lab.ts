@@ -10,6 +10,7 @@ import type { Lab } from '../../src/lab/lab.ts'
 import { silentPairs, until, withLab } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
+import { withoutFullMesh } from './discovery/spare-links.ts'
 
 const multicastRules = `table inet no_multicast {
   counter tried {}
@@ -66,6 +67,8 @@ describe.skipIf(isSkipped)(`discovery without multicast${skipNote}`, () => {
     })
   })
 })
+
+describe('a site without a full mesh', withoutFullMesh)
 
 interface Times {
   readonly firstPeerS: number

@@ -9,9 +9,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { forSite } from '../../src/adapters/virtual-ip/purposes.ts'
 import { CleanRoot, provideCleanRoot } from '../support/clean-root.ts'
 import { imageToolsLacking } from '../support/image-tools.ts'
-import { isExhaustive } from '../support/sample.ts'
 import { skipNote } from '../support/skip-note.ts'
 import { version } from '../../src/version.ts'
+import { buildImagesWith } from './installation/builds.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 const lacking = process.getuid?.() === 0 ? imageToolsLacking : 'only root can make a Debian system'
@@ -53,7 +53,7 @@ beforeAll(async () => {
     execFileSync(words[0] ?? '', words.slice(1), { cwd: repository, stdio: ['ignore', 'ignore', 'inherit'] })
   }
   const made = provideCleanRoot()
-  if (isExhaustive) build('npm', 'pack', '--pack-destination', output)
+  build('npm', 'pack', '--pack-destination', output)
   build(
     process.execPath,
     'scripts/package.ts',
@@ -65,8 +65,7 @@ beforeAll(async () => {
     '--only=executable',
   )
   // A local clone would keep borrowing the objects that this checkout borrows, and the new Debian cannot reach those.
-  if (isExhaustive)
-    build('git', 'clone', '--quiet', '--bare', '--no-local', repository, join(output, 'muster.git'))
+  build('git', 'clone', '--quiet', '--bare', '--no-local', repository, join(output, 'muster.git'))
   base = await made
 })
 afterAll(() => {
@@ -86,35 +85,30 @@ async function withRoot(hasNode: boolean, test: (root: CleanRoot) => Promise<voi
   }
 }
 
-// These two download every dependency and take minutes, so CI leaves them to the long tier.
-if (isExhaustive) {
-  it.skipIf(lacking !== '')(`runs as a global package of npm under Node 20${skipNote(lacking)}`, () =>
-    withRoot(true, async (root) => {
-      await root.run('npm install --global /shared/muster-*.tgz', { registry: true })
-      const said = await root.run(`${firstSteps}\n${runLab}`)
-      expect(said).toContain(`\nmuster ${version}\n`)
-      expect(said).toContain('1 file is valid')
-      expect(said).toMatch(/\nactive after /)
-      expect(said).toMatch(/\nPhase: +k3s, ready/)
-    }),
-  )
+it.skipIf(lacking !== '')(`runs as a global package of npm under Node 20${skipNote(lacking)}`, () =>
+  withRoot(true, async (root) => {
+    await root.run('npm install --global /shared/muster-*.tgz', { registry: true })
+    const said = await root.run(`${firstSteps}\n${runLab}`)
+    expect(said).toContain(`\nmuster ${version}\n`)
+    expect(said).toContain('1 file is valid')
+    expect(said).toMatch(/\nactive after /)
+    expect(said).toMatch(/\nPhase: +k3s, ready/)
+  }),
+)
 
-  it.skipIf(lacking !== '')(
-    `runs from the address of the repository, and as a library${skipNote(lacking)}`,
-    () =>
-      withRoot(true, async (root) => {
-        await root.run('npm install git+file:///shared/muster.git', { registry: true })
-        const said = await root.run(`PATH=$PWD/node_modules/.bin:$PATH\n${firstSteps}\n${runAgent}`)
-        expect(said).toContain(`\nmuster ${version}\n`)
-        expect(said).toMatch(/\nNode: +\S+ \(12D3\w+\)/)
-        const ran = await root.run(
-          `cat > program.mjs <<'END'${program}END\nnode_modules/.bin/node program.mjs`,
-        )
-        expect(ran).toContain('Did you mean `token`?')
-        expect(ran).toContain(`\nlibrary ${version}\n`)
-      }),
-  )
-}
+it.skipIf(lacking !== '')(
+  `runs from the address of the repository, and as a library${skipNote(lacking)}`,
+  () =>
+    withRoot(true, async (root) => {
+      await root.run('npm install git+file:///shared/muster.git', { registry: true })
+      const said = await root.run(`PATH=$PWD/node_modules/.bin:$PATH\n${firstSteps}\n${runAgent}`)
+      expect(said).toContain(`\nmuster ${version}\n`)
+      expect(said).toMatch(/\nNode: +\S+ \(12D3\w+\)/)
+      const ran = await root.run(`cat > program.mjs <<'END'${program}END\nnode_modules/.bin/node program.mjs`)
+      expect(ran).toContain('Did you mean `token`?')
+      expect(ran).toContain(`\nlibrary ${version}\n`)
+    }),
+)
 
 it.skipIf(lacking !== '')(`runs as one executable without Node${skipNote(lacking)}`, () =>
   withRoot(false, async (root) => {
@@ -165,4 +159,8 @@ apt-get purge --yes muster`)
     const left = await root.run('find / -xdev -name "*muster*" -not -path "/home/*"')
     expect(left.split('\n').filter((line) => line.startsWith('/'))).toEqual([])
   }),
+)
+
+it.skipIf(lacking !== '')(`the executable and the Debian package build images${skipNote(lacking)}`, () =>
+  buildImagesWith(output),
 )

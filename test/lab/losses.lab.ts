@@ -1,6 +1,7 @@
-// Proves with real agents and a real etcd that the control plane survives its losses: a dead server is replaced and comes
-// back with old data, a node is deleted with kubectl, and a cluster whose majority was lost goes on from one server.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+// Proves with real agents and a real etcd that one site survives its losses: its first server dies while it creates the
+// cluster, a dead server is replaced and comes back with old data, a node is deleted with kubectl, the site goes on from
+// one server, and machines leave.
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect } from 'vitest'
 import type { Lab } from '../../src/lab/lab.ts'
@@ -11,6 +12,8 @@ import { oneEtcd } from './support/etcd.ts'
 import { apiAnswers, eventually, hostsOf, isReady, kube, nodesReady } from './support/kubernetes.ts'
 import { oneLab } from './support/scenarios.ts'
 import { Witness } from './support/witness.ts'
+import { playDepartures } from './losses/departures.ts'
+import { backupsOf, dieWhileInitialising } from './losses/initialiser.ts'
 
 /** The protocol's times: short enough for a test, but a real k3s needs longer to join. */
 const timers =
@@ -24,11 +27,16 @@ describe('a control plane that loses servers', () => {
   let witness: Witness
   let etcd = ''
 
-  scenario('a worker takes the place of a dead server, which comes back as a worker', async (lab) => {
+  scenario('another team takes over from a dead initialiser', async (lab) => {
     witness = new Witness(lab, { rolesMayChange: true })
+    await dieWhileInitialising(lab, witness)
+  })
+
+  scenario('a worker takes the place of a dead server, which comes back as a worker', async (lab) => {
     const formed = await whole(lab, 'the control plane is whole')
     etcd = await oneEtcd(lab, formed)
     const [victim = ''] = hostsOf(formed, 'control-plane')
+    const earlier = backupsOf(lab, victim)
     await lab.cutPower(victim)
     const replaced = await until(
       lab,
@@ -46,7 +54,7 @@ describe('a control plane that loses servers', () => {
     await lab.start(victim)
     const back = await whole(lab, 'the dead server is back')
     expect(back.get(victim)!.assignment!.role).toBe('worker')
-    expect(backupsOf(lab, victim), 'its old data were put aside').not.toEqual([])
+    expect(backupsOf(lab, victim), 'its old data were put aside').not.toEqual(earlier)
     expect(await oneEtcd(lab, back)).toBe(etcd)
     await nodesReady(lab, back)
   })
@@ -89,6 +97,8 @@ describe('a control plane that loses servers', () => {
     expect(clustersOf(back).size).toBe(1)
     expect(witness.clusters).toHaveLength(1)
   })
+
+  playDepartures(scenario)
 })
 
 /** What docs/guides/recovery.md says: the agent and k3s stop, k3s forgets the other servers, and the agent starts it again. */
@@ -118,10 +128,4 @@ function whole(lab: Lab, what: string, seconds = 400): Promise<Said> {
     seconds,
     (said) => [...said.values()].filter(isReady).length === 5 && hostsOf(said, 'control-plane').length === 3,
   )
-}
-
-/** Dated backups of a server's data. */
-function backupsOf(lab: Lab, host: string): readonly string[] {
-  const { root } = lab.hosts.find(({ name }) => name === host)!
-  return readdirSync(join(root, 'var/lib/rancher/k3s')).filter((name) => name.startsWith('server.backup-'))
 }

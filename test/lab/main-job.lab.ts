@@ -12,19 +12,28 @@ import { eventually, hostsOf, kube, listOf, nodesReady } from './support/kuberne
 import { podsReachEachOther, startWeb } from './support/pods.ts'
 import { oneLab } from './support/scenarios.ts'
 import { Witness } from './support/witness.ts'
+import { isExhaustive } from '../support/sample.ts'
+import { checkCutLinks, formOnLossyLinks } from './main-job/links.ts'
 
 const real = 'the contract double runs no containers'
 
 describe('one cluster', () => {
-  const scenario = oneLab({ name: 'main-job', nodes: 5 })
+  const scenario = oneLab({ name: 'main-job', nodes: 5, startAgents: !isExhaustive })
   let witness: Witness
   let etcd = ''
 
   scenario('five hosts become one cluster', async (lab) => {
     witness = new Witness(lab)
+    if (isExhaustive) await formOnLossyLinks(lab)
     etcd = await form(lab)
     await nodesReady(lab, await statuses(lab))
   })
+
+  if (isExhaustive)
+    scenario('cut links are named, and change nothing', async (lab) => {
+      await checkCutLinks(lab)
+      expect(await oneEtcd(lab, await witness.look())).toBe(etcd)
+    })
 
   scenario(
     'pods on every node reach each other and a service',
@@ -141,6 +150,7 @@ describe('one cluster', () => {
     await nodesReady(lab, said)
   })
 })
+
 /** One plan on all five, three of them servers of one etcd, everybody in reach. Returns etcd's cluster id. */
 async function form(lab: Lab): Promise<string> {
   const awaited = await lab.await('active', { timeoutMs: 240_000 * timeFactor })

@@ -1,18 +1,14 @@
 // Proves with real agents behind real routers that one reachable machine is enough for every pair to talk, whatever kind
 // of network the others are in, and that a TCP connection outlives what routers and relays do.
 // (two-places.lab.ts follows the manual's page, and mixes the kinds in one site.)
-import { rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import type { PlaceLayout } from '../../src/lab/places.ts'
-import { rolesOf, until, withLab } from '../support/site.ts'
+import { until, withLab } from '../support/site.ts'
 import { eventually, hostsOf, isReady } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { converse, everyPairPings, inOverlay, netcheck, pathBecomes, pathOf } from './support/paths.ts'
-import { releasedProgram } from './support/release.ts'
+import { tokenAlone } from './nat/token-alone.ts'
 
-const either = fileURLToPath(new URL('fixtures/either-release.ts', import.meta.url))
 const lan = '192.168.1'
 
 describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
@@ -94,36 +90,6 @@ describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
     })
   })
 
-  it('nodes of 0.2.0 stay in their cluster while a place behind NAT joins it', async () => {
-    expect(releasedProgram('0.2.0'), 'this checkout lacks the history').toBeDefined()
-    const places = [{ kind: 'public', hosts: 2 }, { kind: 'nat' }, { kind: 'symmetric-nat' }] as const
-    const options = { name: 'nat-released', places, expect: 2, controlPlane: 1, startAgents: false }
-    await withLab({ ...options, peers: ['h1', 'h2'], program: [process.execPath, either] }, async (lab) => {
-      const markOf = (index: number): string => join(lab.hosts[index]!.root, 'old-release')
-      for (const index of [0, 1]) writeFileSync(markOf(index), '0.2.0')
-      await Promise.all([lab.start('h1'), lab.start('h2')])
-      const before = await until(
-        lab,
-        'two are ready',
-        300,
-        (said) => said.size === 2 && [...said.values()].every(isReady),
-      )
-      rmSync(markOf(0))
-      await lab.restart('h1')
-      await Promise.all([lab.start('h3'), lab.start('h4')])
-      const said = await until(
-        lab,
-        'four are ready',
-        300,
-        (all) => all.size === 4 && [...all.values()].every(isReady),
-      )
-      expect(said.get('h2')?.version).toMatch(/^0\.2\.0/)
-      expect([...rolesOf(said)].slice(0, 2)).toEqual([...rolesOf(before)])
-      await everyPairPings(lab, said)
-      await pathBecomes(lab, said, 'h3', 'h4', /^relayed by h1/)
-    })
-  })
-
   it('if the reachable machine does not relay, `why` names the pair and the remedy', async () => {
     const places = [{ kind: 'public' }, { kind: 'nat' }, { kind: 'nat' }] as const
     const moreConfig = '  relay:\n    enabled: false\n'
@@ -140,3 +106,5 @@ describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
     })
   })
 })
+
+describe.skipIf(isSkipped)(`the token alone${skipNote}`, tokenAlone)

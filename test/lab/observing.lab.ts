@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { describe, expect, vi } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { faketimeEnvironment, hasFaketime } from '../../simulations/k3s-contract/faketime.ts'
 import type { EventList, SiteEvent } from '../../src/api/site-resources.ts'
 import { MusterClient } from '../../src/client/client.ts'
@@ -15,6 +15,8 @@ import { bundle, until } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { isReady } from './support/kubernetes.ts'
 import { oneLab } from './support/scenarios.ts'
+import { checkDashboard } from './observing/dashboard.ts'
+import { checkLargeDashboard } from './observing/large-dashboard.ts'
 
 const hasPrometheus = spawnSync('promtool', ['--version']).status === 0
 const hosts = ['h1', 'h2', 'h3']
@@ -235,3 +237,10 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
     })
   },
 )
+
+describe('the dashboard', () => {
+  const scenario = oneLab({ name: 'dashboard', nodes: 3, admission: 'approve', startAgents: false })
+  scenario('shows a loss and a partition, and admits a machine', checkDashboard)
+})
+
+it('the dashboard keeps a hundred nodes readable', checkLargeDashboard)

@@ -1,9 +1,7 @@
-// Proves with the real agent and command line of 0.4.0 that its site is upgraded node by node, that its backup is restored, and
-// that its command line still operates the upgraded site.
-import { rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { expect, it } from 'vitest'
+// Proves with the real agent and command line of the previous release that its site is upgraded node by node, that its
+// backup is restored, and that its command line still operates the upgraded site. An exhaustive run adds the real OS with
+// an application, and a site that is older still.
+import { describe, expect, it } from 'vitest'
 import { callRoute } from '../../src/api/call.ts'
 import { levelMax } from '../../src/core/model/level.ts'
 import type { Lab } from '../../src/lab/lab.ts'
@@ -13,28 +11,36 @@ import { timeFactor } from '../support/time-factor.ts'
 import { expectSecrets, settled, succeeds, writeSecret } from './support/disasters.ts'
 import { eventually } from './support/kubernetes.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
-import { releasedProgram } from './support/release.ts'
+import { previousRelease, type Release, releasedProgram } from './support/release.ts'
+import { isExhaustive } from '../support/sample.ts'
+import { eitherRelease, install } from './previous-release/installed.ts'
+import { upgradeOlderSite } from './previous-release/older-site.ts'
+import { upgradeRealOs } from './previous-release/real-os.ts'
 
-const released = isSkipped ? undefined : releasedProgram('0.4.0')
-const lacks = released === undefined && !isSkipped ? ' (skipped: this checkout lacks the history)' : ''
-const program = [process.execPath, fileURLToPath(new URL('fixtures/either-release.ts', import.meta.url))]
 const [all, staying] = [
   ['h1', 'h2', 'h3'],
   ['h1', 'h2'],
 ]
 
-it.skipIf(released === undefined)(
-  `a site of 0.4.0 is upgraded, restores its backup, and obeys its command line${skipNote}${lacks}`,
+it.skipIf(isSkipped)(
+  `a site of ${previousRelease} is upgraded, restores its backup, and obeys its command line${skipNote}`,
   async () => {
-    const options = { name: 'release-4', nodes: 3, expect: 2, controlPlane: 1, startAgents: false, program }
+    const options = {
+      name: 'previous',
+      nodes: 3,
+      expect: 2,
+      controlPlane: 1,
+      startAgents: false,
+      program: eitherRelease,
+    }
     await withLab(options, async (lab) => {
       const old = (...words: readonly string[]): Promise<string> => withOldCommand(lab, words)
       const firstKey = operatorKeyOf(lab.state)
       const [first, second] = [
-        ['--key', firstKey],
-        ['--key', 'second.key'],
+        ['--operator-key', firstKey],
+        ['--operator-key', 'second.key'],
       ]
-      for (const { root } of lab.hosts) writeFileSync(join(root, 'old-release'), '0.4.0')
+      for (const host of all) install(lab, host, previousRelease)
       await Promise.all(staying.map((host) => lab.start(host)))
       await settled(lab, staying, 1)
       await lab.start('h3')
@@ -43,20 +49,24 @@ it.skipIf(released === undefined)(
       await old('key', 'new', 'second.key')
       await old('operator', 'add', 'second.key', ...first)
       await expectToken(lab, await old('token', 'rotate', ...first))
-      await old('backup', 'old.age')
+      await old('backup', 'create', 'old.age')
       const before = await trustOf(lab)
 
-      for (const { name, root } of lab.hosts) {
-        rmSync(join(root, 'old-release'))
-        await lab.restart(name)
+      const switchTo = async (release: Release | 'this code', host: string): Promise<void> => {
+        install(lab, host, release)
+        await lab.restart(host)
         expect(rolesOf(await settled(lab, all, 1))).toEqual(roles)
       }
+      // A node that falls back gives the previous release the files that this code has written.
+      await switchTo('this code', 'h1')
+      await switchTo(previousRelease, 'h1')
+      for (const host of all) await switchTo('this code', host)
       await until(lab, 'the highest level', 60, (said) =>
         [...said.values()].every(({ plan }) => plan?.level === levelMax),
       )
       expect(await trustOf(lab)).toEqual(before)
 
-      await old('ban', 'h3', ...first)
+      await old('node', 'ban', 'h3', ...first)
       await lab.cutPower('h3')
       await expectToken(lab, await old('token', 'rotate', ...first))
       await old('operator', 'remove', firstKey, ...second)
@@ -76,7 +86,7 @@ it.skipIf(released === undefined)(
       expect(rekeyed.token).not.toBe(revoked.token)
 
       await writeSecret(lab, 'after')
-      await old('backup', 'new.age')
+      await old('backup', 'create', 'new.age')
       // That command line opens no backup of a higher level than its own.
       await expect(old('restore', 'new.age', '--yes', ...second)).rejects.toThrow('ERR_BACKUP_TOO_NEW')
       await succeeds(lab, 'h1', ['backup', 'verify', 'new.age', ...second])
@@ -87,9 +97,14 @@ it.skipIf(released === undefined)(
   900_000 * timeFactor,
 )
 
-/** Runs a command of 0.4.0 that has to succeed, in the lab's directory. Returns what it printed. */
+if (isExhaustive) {
+  it('a site of 0.2.0 comes through the previous release, and keeps its traits', upgradeOlderSite)
+  describe(`a shop with the OS of ${previousRelease}`, upgradeRealOs)
+}
+
+/** Runs a command of the previous release that has to succeed, in the lab's directory. Returns what it printed. */
 async function withOldCommand(lab: Lab, words: readonly string[]): Promise<string> {
-  const command = ['env', '-C', lab.state.directory, process.execPath, released!, ...words]
+  const command = ['env', '-C', lab.state.directory, process.execPath, releasedProgram(), ...words]
   const { code, stdout, stderr } = await lab.exec('h1', command, '', { timeoutMs: 300_000 * timeFactor })
   expect(code, `muster ${words.join(' ')}\n${stdout}${stderr}`).toBe(0)
   return stdout.trim()

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, describe, expect, it } from 'vitest'
 import type { RolloutResource } from '../../src/api/resources.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import type { LabOptions } from '../../src/lab/up.ts'
@@ -14,9 +14,13 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 import { Observer } from './support/observer.ts'
 import { placePod, podsRun } from './support/pods.ts'
 import { imageIn, rolloutUntil, startsOf, upgrade, upgraded, versionOn } from './support/rollout.ts'
+import { changeConfiguration } from './rollout/configuration.ts'
+import { operateByLibrary } from './rollout/library.ts'
+import { upgradeByManual } from './rollout/page.ts'
+import { agentWithoutImage } from './rollout/without-image.ts'
+import { oneLab } from './support/scenarios.ts'
 
-let images = ''
-beforeAll(() => void (images = mkdtempSync(join(tmpdir(), 'muster-rollout-'))))
+const images = mkdtempSync(join(tmpdir(), 'muster-rollout-'))
 afterAll(() => rmSync(images, { recursive: true, force: true }))
 
 /** Runs a test on a site that is ready, and that somebody uses all the time. */
@@ -156,6 +160,20 @@ it.skipIf(isSkipped)(`goes on whatever is switched off, full or ordered meanwhil
     expect(versionOn(lab, off)).toBe(basename(wanted))
   })
 })
+
+describe('a site whose operator follows the manual', () => {
+  const image = imageIn(join(images, 'manual'), '0.2.0')
+  // After a power cut, etcd elects a leader and k3s starts within this time, beside other labs.
+  const scenario = oneLab({ name: 'manual', nodes: 3, image, healthSeconds: 60 })
+  scenario('is upgraded, with a pause', upgradeByManual)
+  changeConfiguration(scenario)
+})
+
+describe('an agent without an image', agentWithoutImage)
+
+it.skipIf(isSkipped)(`the program of the reference operates a cluster${skipNote}`, () =>
+  operateByLibrary(join(images, 'library')),
+)
 
 const budgets = '/apis/policy/v1/namespaces/default/poddisruptionbudgets'
 

@@ -14,6 +14,7 @@ import { hostsOf, isReady, nodesReady } from './support/kubernetes.ts'
 import { converse, everyPairPings, pathBecomes } from './support/paths.ts'
 import { podsReachEachOther, startWeb } from './support/pods.ts'
 import { oneLab } from './support/scenarios.ts'
+import { connectByOperatorKey } from './two-places/connect.ts'
 
 describe('two places and a relay', () => {
   const directory = mkdtempSync(join(tmpdir(), 'muster-places-'))
@@ -132,3 +133,5 @@ describe('two places and a relay', () => {
     await everyPairPings(lab, said)
   })
 })
+
+describe('muster connect', connectByOperatorKey)

@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect } from 'vitest'
 import { parseDocument } from 'yaml'
 import { openPackFiles } from '../../src/apps/pack.ts'
 import { releaseIn } from '../../src/apps/request.ts'
@@ -20,6 +20,7 @@ import { holdersOf } from './support/api-address.ts'
 import { atGateway } from './support/registry.ts'
 import { answerTo, checkName, writeLedger } from './whole/ledger.ts'
 import { Owner } from './whole/owner.ts'
+import { inOrder } from './support/scenarios.ts'
 
 const kept = process.env['MUSTER_TEST_KEEP']
 const owner = new Owner(kept ?? 'unattended')
@@ -30,7 +31,7 @@ const muster = (words: string): Promise<string> => owner.on('laptop', `muster ${
 const outside = (line: string): Promise<string> => owner.run(`${atGateway(owner.lab).join(' ')} ${line}`)
 /** The gateway's loopback, so only its proxy leads there. */
 const ntfy = 'https://0.0.0.0:8443'
-let unfinished = ''
+const define = inOrder()
 
 beforeAll(async () => {
   if (kept === undefined) {
@@ -167,15 +168,11 @@ async function install(): Promise<void> {
     muster lab rehearse --name ${owner.name} --wait none`)
 }
 
-/** After a step that fails, the others are skipped. */
 function scenario(title: string, play: () => Promise<void>): void {
-  it(`no unit fails: ${title}`, async (context) => {
-    context.skip(unfinished !== '', `"${unfinished}" failed before`)
-    unfinished = title
+  define(`no unit fails: ${title}`, async () => {
     await play()
     expect(await owner.on('h1', 'systemctl --failed --no-legend')).toBe('')
-    process.stdout.write(`${title}\n${await muster('alerts list')}\n`)
-    unfinished = ''
+    process.stdout.write(`${await muster('alerts list')}\n`)
   })
 }
 

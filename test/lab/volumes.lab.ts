@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, it } from 'vitest'
+import { afterAll, beforeAll } from 'vitest'
 import { defaultStorage } from '../../src/core/model/volumes.ts'
 import { gateway } from '../../src/lab/addresses.ts'
 import { startInBackground } from '../../src/lab/background.ts'
@@ -20,6 +20,7 @@ import * as database from './application/database.ts'
 import { settled } from './support/disasters.ts'
 import { hostsOf } from './support/kubernetes.ts'
 import { createVolumeSite } from './support/volumes.ts'
+import { inOrder } from './support/scenarios.ts'
 
 const nodes = Number(process.env['MUSTER_TEST_NODES'] ?? 3)
 const kept = process.env['MUSTER_TEST_KEEP']
@@ -154,12 +155,5 @@ const steps: Record<string, () => Promise<unknown>> = {
   'is deleted with its claim': () => database.deleteDatabase(lab),
 }
 
-let unfinished = ''
-for (const [title, checkStep] of Object.entries(steps))
-  it(`the database ${title}`, async (context) => {
-    context.skip(unfinished !== '', `"${unfinished}" failed before`)
-    unfinished = title
-    await whole()
-    await checkStep()
-    unfinished = ''
-  })
+const define = inOrder()
+for (const [title, play] of Object.entries(steps)) define(`the database ${title}`, () => whole().then(play))

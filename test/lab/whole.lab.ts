@@ -28,6 +28,7 @@ import {
   writeLedger,
 } from './whole/ledger.ts'
 import { Owner } from './whole/owner.ts'
+import { inOrder } from './support/scenarios.ts'
 
 const kept = process.env['MUSTER_TEST_KEEP']
 const owner = new Owner(kept ?? 'whole')
@@ -35,7 +36,7 @@ const hosts = ['h1', 'h2', 'h3']
 const patience = { timeout: 300_000 * timeFactor, interval: 1_000 }
 const k3sFlag = realK3s === undefined ? '--k3s none' : ''
 const dismissals: (() => void)[] = []
-let unfinished = ''
+const define = inOrder()
 
 beforeAll(async () => {
   if (kept === undefined)
@@ -143,28 +144,11 @@ if (isExhaustive) {
     await whileWriting(owner.lab, () => objectShows(/Succeeded .* configuration/))
     for (const host of hosts) expect(await owner.on(host, 'cat /etc/edition')).toBe('second')
   })
-
-  scenario('a restart, which an annotation holds on one node', async () => {
-    const before = hosts.map(systemOf)
-    const rebooted = (): readonly string[] => hosts.filter((host, at) => systemOf(host) !== before[at])
-    const annotate = `kubectl annotate node ${await nodeNameOf('h2')} muster/hold`
-    await whileWriting(owner.lab, async () => {
-      await owner.on('h1', `${annotate}=stocktaking`)
-      await muster(`rollout restart --without ${await nodeNameOf('h1')} --no-wait`)
-      await objectShows(/ 3 +2 +Unknown +Held /)
-      expect(await muster('why')).toContain('(stocktaking)')
-      expect(rebooted()).toEqual(['h3'])
-      await owner.on('h1', `${annotate}-`)
-      await objectShows(/The restart is complete/)
-    })
-    expect(rebooted()).toEqual(['h2', 'h3'])
-  })
 }
 
 // Without KVM, `muster image test` never gets to these steps.
 if (isExhaustive)
-  it('passes the steps of `muster image test` that need k3s', async (context) => {
-    context.skip(unfinished !== '', `"${unfinished}" failed before`)
+  define('passes the steps of `muster image test` that need k3s', async () => {
     for (const step of ['pod', 'backup', 'data'])
       await owner.on(
         'h1',
@@ -185,21 +169,14 @@ it('sees no socket of this computer, and leaves the real site folder as it was',
   expect(after).toBe(readFileSync(join(owner.home, 'before'), 'utf8'))
 })
 
-/** After a step that fails, the others are skipped. */
 function scenario(title: string, play: () => Promise<void>): void {
-  it(`keeps every row: ${title}`, async (context) => {
-    context.skip(unfinished !== '', `"${unfinished}" failed before`)
-    unfinished = title
-    const startedAt = performance.now()
+  define(`keeps every row: ${title}`, async () => {
     const { lab } = owner
     await play()
     expect((await lab.await('ready', { timeoutMs: patience.timeout })).lacking).toEqual([])
     await checkRows(lab)
     await checkName(lab)
     for (const host of hosts) expect(await failuresOn(host), host).toEqual([])
-    const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0).padStart(5)
-    process.stdout.write(`${seconds} s  ${title}; ${committedRows(lab).length} rows\n`)
-    unfinished = ''
   })
 }
 

@@ -1,10 +1,11 @@
-import { afterAll, beforeAll, it } from 'vitest'
+import { afterAll, beforeAll } from 'vitest'
 import { type Lab, openLab } from '../../../src/lab/lab.ts'
 import { labHome } from '../../../src/lab/state.ts'
 import { reapAfterThisProcess } from '../../support/reaper.ts'
 import { realK3s } from '../../support/site.ts'
 import { createShopSite } from './site.ts'
 import { playStep } from './steps.ts'
+import { inOrder } from '../support/scenarios.ts'
 
 /**
  * Defines a test for each step, all on one site, and prints the outages. After one that fails, the others are skipped.
@@ -18,7 +19,7 @@ export function shopScenario(
   const kept = process.env['MUSTER_TEST_KEEP']
   let lab: Lab
   let dismiss = (): void => undefined
-  let unfinished = ''
+  const define = inOrder()
   beforeAll(async () => {
     if (kept === undefined) dismiss = reapAfterThisProcess(labHome.directoryOf(name))
     const exists = kept !== undefined && labHome.load(kept) !== undefined
@@ -29,15 +30,9 @@ export function shopScenario(
     await lab.down()
     dismiss()
   })
-  for (const [title, step] of Object.entries(steps)) {
-    it(`the shop works after: ${title}`, async (context) => {
-      context.skip(unfinished !== '', `"${unfinished}" failed before`)
-      unfinished = title
-      const startedAt = performance.now()
+  for (const [title, step] of Object.entries(steps))
+    define(`the shop works after: ${title}`, async () => {
       const { page, dns, orders } = await playStep(lab, step)
-      const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0).padStart(5)
-      process.stdout.write(`${seconds} s  ${title}; down: page ${page} s, DNS ${dns} s, writes ${orders} s\n`)
-      unfinished = ''
+      process.stdout.write(`         down: page ${page} s, DNS ${dns} s, writes ${orders} s\n`)
     })
-  }
 }

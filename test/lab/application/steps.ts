@@ -14,15 +14,7 @@ import { settled } from '../support/disasters.ts'
 import { eventually } from '../support/kubernetes.ts'
 import { withNarrowPath } from '../support/narrow-path.ts'
 import { imageIn, rolloutUntil, startsOf, versionOn } from '../support/rollout.ts'
-import {
-  checkBackups,
-  deleteDatabase,
-  hostsOn,
-  loseDatabaseHost,
-  moveDatabase,
-  readWithPlainRestic,
-  startDatabase,
-} from './database.ts'
+import { hostsOn } from './database.ts'
 import { withShop } from './manifest.ts'
 import { type Outages, outagesOf } from './samples.ts'
 import { checkShop, samplesSince, shopAnswers, volumeHost } from './shop.ts'
@@ -44,7 +36,6 @@ export const steps = {
   rekey: (lab: Lab): Promise<void> => sign(lab, 'rekey', '--yes'),
   recover,
   'trial restore': restoreOnTrial,
-  'backups and moves of a database': protectDatabase,
 } as const
 
 /** Plays a step, and checks the shop afterwards. Returns for how long the client missed it. */
@@ -215,11 +206,4 @@ async function restoreOnTrial(lab: Lab): Promise<void> {
   // Where kubectl looks on a real machine. The lab's KUBECONFIG names another file.
   for (const host of hostsOn(lab))
     await succeed(lab, host, 'kubectl', '--kubeconfig', '/etc/rancher/k3s/k3s.yaml', 'get', 'nodes')
-}
-
-async function protectDatabase(lab: Lab): Promise<void> {
-  for (const step of [startDatabase, checkBackups, readWithPlainRestic, moveDatabase, loseDatabaseHost])
-    await step(lab)
-  await settled(lab, hostsOn(lab), 3)
-  await deleteDatabase(lab)
 }

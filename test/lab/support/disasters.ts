@@ -4,7 +4,6 @@ import { expect } from 'vitest'
 import type { Lab } from '../../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../../src/lab/operator.ts'
 import type { Finished } from '../../../src/lab/run.ts'
-import { commandsOfPage } from '../../support/page-commands.ts'
 import { realK3s, type Said, until } from '../../support/site.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { eventually, hostsOf, isReady, kube, nodesReady } from './kubernetes.ts'
@@ -25,23 +24,6 @@ export function muster(lab: Lab, host: string, words: readonly string[]): Promis
   const { directory } = lab.state
   copyFileSync(operatorKeyOf(lab.state), join(directory, 'muster-operator.key'))
   return lab.exec(host, ['env', '-C', directory, 'muster', ...words], '', { timeoutMs: 600_000 * timeFactor })
-}
-
-/** The commands of a section of docs/guides/recovery.md, with other words in place of its examples. */
-export function commandsOf(
-  heading: string,
-  words: Readonly<Record<string, string>> = {},
-): readonly (readonly string[])[] {
-  const replaced = (word: string): string =>
-    word
-      .split(',')
-      .map((part) => words[part] ?? part)
-      .join(',')
-  // The page is written for a site folder, which supplies the key.
-  return commandsOfPage('docs/guides/recovery.md', heading).map((command) => [
-    ...command.map(replaced),
-    ...(command[0] !== 'backup' || command[1] === 'config' ? ['--operator-key', 'muster-operator.key'] : []),
-  ])
 }
 
 /** Runs a command that has to succeed, and confirms if it asks. Prints how long the API was down for. */

@@ -13,15 +13,29 @@ export type Scenario = (
   needs?: { readonly real: string },
 ) => void
 
+/** Defines tests that build on each other, and prints the time of each. After one that fails, the others are skipped. */
+export function inOrder(): (title: string, play: () => Promise<unknown>) => void {
+  let unfinished = ''
+  return (title, play) =>
+    it.skipIf(isSkipped)(`${title}${skipNote}`, async (context) => {
+      context.skip(unfinished !== '', `"${unfinished}" failed before`)
+      unfinished = title
+      const startedAt = performance.now()
+      await play()
+      const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0)
+      process.stdout.write(`${seconds.padStart(5)} s  ${title}\n`)
+      unfinished = ''
+    })
+}
+
 /**
- * One lab that plays several scenarios in a row, since a new cluster takes longer than most of them. Prints the time of
- * each. After one that fails, the others are skipped. `needs`: why a scenario cannot run with the contract double; it
- * then belongs only to the suite of `npm run test:lab -- --k3s PATH`.
+ * One lab that plays several scenarios in a row, since a new cluster takes longer than most of them.
+ * `needs`: why a scenario cannot run with the contract double; it then belongs only to the suite of `npm run test:lab -- --k3s PATH`.
  */
 export function oneLab(options: LabOptions & { readonly name: string }): Scenario {
   let lab: Lab
   let dismiss = (): void => undefined
-  let unfinished = ''
+  const step = inOrder()
   beforeAll(async () => {
     if (isSkipped) return
     dismiss = reapAfterThisProcess(labHome.directoryOf(options.name))
@@ -32,16 +46,6 @@ export function oneLab(options: LabOptions & { readonly name: string }): Scenari
     dismiss()
   })
   return (title, check, needs) => {
-    if (needs !== undefined && realK3s === undefined) return
-    it.skipIf(isSkipped)(`${title}${skipNote}`, async (context) => {
-      context.skip(unfinished !== '', `"${unfinished}" failed before`)
-      unfinished = title
-      const startedAt = performance.now()
-      await check(lab)
-      process.stdout.write(
-        `${((performance.now() - startedAt) / 1_000).toFixed(0).padStart(5)} s  ${title}\n`,
-      )
-      unfinished = ''
-    })
+    if (needs === undefined || realK3s !== undefined) step(title, () => check(lab))
   }
 }
