@@ -1,4 +1,7 @@
-// Installs what the tests of CI need, as root on Debian. With `--long`, also for those of `npm run test:long`.
-import { longTestPackages, provideTestTools } from '../test/support/tools.ts'
+// Installs the tools of the tests, as root on Debian. The arguments are further packages from test/support/tools.ts.
+import { furtherPackages, provideTestTools } from '../test/support/tools.ts'
 
-await provideTestTools(process.argv.includes('--long') ? longTestPackages : {})
+const wanted = process.argv.slice(2)
+await provideTestTools(
+  Object.fromEntries(Object.entries(furtherPackages).filter(([name]) => wanted.includes(name))),
+)

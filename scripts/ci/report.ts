@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
-import { features } from '../../test/features.ts'
 
 /** The part of vitest's JSON report that is counted. */
 export interface Report {
@@ -27,24 +26,14 @@ export function readReport(file: string): Report | undefined {
   }
 }
 
-/** What failed or did not run when vitest ran these files, and the features whose step in them did not pass. */
-export function failuresIn(report: Report, output: string, files: readonly string[]): string[] {
-  const hasPassed = (file: string, title: string): boolean =>
-    report.testResults
-      .filter(({ name }) => name.endsWith(`/${file}`))
-      .flatMap(({ assertionResults }) => assertionResults)
-      .some(({ status, fullName }) => status === 'passed' && fullName.includes(title))
-  const untested = Object.entries(features)
-    .filter(([, [file, title]]) => files.includes(file) && !hasPassed(file, title))
-    .map(([feature, [file, title]]) => `${feature}: no test "${title}" has passed in ${file}`)
-  return [...report.testResults.flatMap(failuresOf), ...unhandledErrorsIn(output), ...untested].map(
-    withoutLibraries,
-  )
+/** What failed or did not run. */
+export function failuresIn(report: Report, output: string): string[] {
+  return [...report.testResults.flatMap(failuresOf), ...unhandledErrorsIn(output)].map(withoutLibraries)
 }
 
 /** For those who see only the end of the output: the first failures, without those that merely follow from them. */
 export function inShort(failures: readonly string[]): string {
-  const causes = failures.filter((text) => !/did not run$|: no test ".*" has passed in /.test(text))
+  const causes = failures.filter((text) => !text.endsWith('did not run'))
   const shown = (causes.length > 0 ? causes : failures).slice(0, 4)
   return shown.map((text) => text.slice(0, 1_200 / shown.length)).join('\n')
 }

@@ -68,8 +68,8 @@ export const testPackages: Packages = {
   zstd: 'zstd',
 }
 
-/** Only for tests that CI leaves out. */
-export const longTestPackages: Packages = {
+/** Only for the slow tests that name them in scripts/ci/parts.ts. */
+export const furtherPackages = {
   buildah: 'buildah',
   'nfs-ganesha': 'ganesha.nfsd',
   'nfs-ganesha-mem': '/usr/share/doc/nfs-ganesha-mem',
@@ -78,7 +78,9 @@ export const longTestPackages: Packages = {
   'qemu-system-arm': 'qemu-system-aarch64',
   skopeo: 'skopeo',
   socat: 'socat',
-}
+} as const
+
+export type FurtherPackage = keyof typeof furtherPackages
 
 /** Path of a program in the PATH; undefined if there is none. */
 export function findProgram(name: string): string | undefined {
