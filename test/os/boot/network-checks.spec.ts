@@ -85,8 +85,6 @@ it.each<[string, RegExp, ...object[]]>([
     k3s('resolv-conf: /etc/pods'),
     file('/etc/pods', '192.0.2.1'),
   ],
-  ['a link-local server', /cannot forward to fe80::1/, cards('DHCP=yes|DNS=fe80::1')],
-  ['a server by name', /not an IP address/, file('/etc/resolv.conf', 'nameserver dns.example')],
   ['a forward to itself', loop, file('/a.yaml', 'name: coredns-custom|forward . 127.0.0.1:53')],
 ])('reports %s', (_, expected, ...files) => {
   expect(reported({ write_files: files })).toMatch(expected)

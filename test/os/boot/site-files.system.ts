@@ -38,14 +38,12 @@ const manifest = '/var/lib/rancher/k3s/server/manifests/site.yaml'
 const template = '/var/lib/rancher/k3s/agent/etc/containerd/config-v3.toml.tmpl'
 const kubelet = '/var/lib/rancher/k3s/agent/etc/kubelet.conf.d/90-site.conf'
 const network = '/etc/systemd/network/20-site.network'
-const unit = '/etc/systemd/system/backup.service'
 const sshd = '/etc/ssh/sshd_config.d/60-site.conf'
 const volumes = server('--default-local-storage-path=/srv/volumes')
 const volume = (path: string): string =>
   `apiVersion: v1\nkind: PersistentVolume\nspec:\n  hostPath:\n    path: ${path}`
 const card = '[Match]\nName=en*\n[Network]\n'
 const service = '[Service]\nExecStart=/bin/true\n[Install]\nWantedBy=multi-user.target'
-const proxy = 'HTTPS_PROXY=http://proxy.example.org:3128'
 const disk = file('/etc/fstab', 'LABEL=data /srv ext4 defaults 0 2')
 
 const mistakes: readonly (readonly [string, object, RegExp])[] = [
@@ -127,11 +125,6 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
   ['labels as a map', one(dropIn, 'node-label:\n  a: b'), /^error: .*not a map/],
   ['a key that every object has', one(dropIn, 'constructor: a'), /^warning: unknown k3s flag/],
   ['a mistyped key', one(dropIn, 'node-labels: [a=b]'), /^warning: .*`node-label`/],
-  [
-    'a key that muster replaces',
-    one('/etc/rancher/k3s/config.yaml', 'node-name: a'),
-    /^warning: `node-name` is ignored/,
-  ],
   ["a key that replaces muster's", one(dropIn, 'node-ip: 192.0.2.7'), /^warning: `node-ip` replaces/],
   [
     'a compressed drop-in',
@@ -149,27 +142,11 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
     one(registries, 'mirrors:\n  docker.io:\n    endpoint: https://r'),
     /^error: `endpoint` must be a list.*@ endpoint/,
   ],
-  [
-    'a mistyped key of a registry',
-    one(registries, 'mirrors:\n  docker.io:\n    endpoints: [https://r]'),
-    /^warning: k3s ignores.*`endpoint`/,
-  ],
-  ['a registry with a scheme', one(registries, 'configs:\n  https://r: {}'), /^warning: .*scheme/],
-  [
-    'a CA that nothing writes',
-    one(registries, 'configs: {r: {tls: {ca_file: /etc/ca.pem}}}'),
-    /^warning: .*does not write/,
-  ],
   ['registries.yml', one('/etc/rancher/k3s/registries.yml', 'mirrors: {}'), /^warning: .*registries\.yaml\?/],
   [
     'a manifest without a kind',
     one(manifest, `${volume('/var/openebs')}\n---\napiVersion: v1`),
     /^error: .*no `kind`/,
-  ],
-  [
-    'a manifest that k3s overwrites',
-    one(manifest.replace('site', 'traefik'), volume('/var/openebs')),
-    /^warning: .*overwrites/,
   ],
   ['a kubelet drop-in without its kind', one(kubelet, 'maxPods: 200'), /^error: the kubelet exits/],
   [
@@ -177,81 +154,8 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
     one(kubelet.replace(/conf$/, 'yaml'), 'maxPods: 200'),
     /^warning: the kubelet ignores/,
   ],
-  ['an open template', one(template, '{{ template "base" . }\n[plugins]'), /^error: `\{\{` is not closed/],
   ['a template without the base', one(template, '[plugins.x]'), /^warning: .*template "base"/],
-  [
-    "containerd's config.toml",
-    one(template.replace('-v3.toml.tmpl', '.toml'), 'version = 3'),
-    /^warning: k3s overwrites/,
-  ],
-  [
-    'registries.yaml in the stage network',
-    { stages: { network: [{ files: [file(registries, 'mirrors: {}')] }] } },
-    /^warning: .*does not wait/,
-  ],
-
-  [
-    'a proxy for servers only',
-    { k3s: { env: { HTTPS_PROXY: 'http://p' } } },
-    /^warning: only servers get this proxy/,
-  ],
-  [
-    'a proxy file for workers only',
-    one('/etc/default/k3s-agent', proxy),
-    /^warning: only workers get this proxy/,
-  ],
-  [
-    'a proxy for all units',
-    one('/etc/systemd/system.conf.d/proxy.conf', `[Manager]\nDefaultEnvironment=${proxy}`),
-    /^warning: the cluster's networks are not added/,
-  ],
-  [
-    'a login for a project',
-    one(registries, 'configs:\n  r/shops: {}'),
-    /^warning: .*with a path or a project/,
-  ],
-  [
-    'a login without the port',
-    one(registries, 'mirrors: {r: {endpoint: ["https://m:5000/v2"]}}\nconfigs: {m: {}}'),
-    /^warning: .*endpoint m:5000, whose port differs/,
-  ],
-  ['a login for a domain', one(registries, 'configs:\n  "*.example.org": {}'), /^warning: .*with a wildcard/],
-  [
-    'a login that is not encoded',
-    one(registries, 'configs: {r: {auth: {auth: "a:b"}}}'),
-    /^warning: .*in base64/,
-  ],
-  [
-    'a login from echo',
-    one(registries, `configs: {r: {auth: {auth: ${btoa('a:b\n')}}}}`),
-    /^warning: .*line break/,
-  ],
-  [
-    'a password that is a comment',
-    one(registries, 'auths:\n  r:\n    username: a\n    password: #b'),
-    /^warning: .*no password/,
-  ],
-  [
-    'a CA on one line',
-    one('/etc/ca.pem', '-----BEGIN CERTIFICATE----- AAAA -----END CERTIFICATE-----'),
-    /^warning: .*lost its line breaks/,
-  ],
-  [
-    'a CA in base64',
-    one('/usr/local/share/ca-certificates/a.crt', 'LS0tLS1C'),
-    /^warning: is not a certificate/,
-  ],
-  ['a proxy for logins only', one('/etc/environment', proxy), /^warning: only login sessions/],
-  [
-    'a resolv.conf for servers only',
-    server('--resolv-conf=/etc/resolv.conf'),
-    /^warning: only servers.*agent_args/,
-  ],
-  [
-    'K3S_URL in an environment file',
-    one('/etc/default/k3s', 'A=b\nK3S_URL=https://old'),
-    /^warning: K3S_URL is ignored.*@ K3S_URL/,
-  ],
+  ['an open template', one(template, '{{ template "base" . }\n[plugins]'), /^error: `\{\{` is not closed/],
 
   ['a .network without [Match]', one(network, '[Network]\nDHCP=yes'), /^error: .*\[Match\]/],
   [
@@ -273,26 +177,6 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
   ['eth0', one(network, '[Match]\nName=eth0\n[Network]\nDHCP=yes'), /^warning: .*enp1s0/],
   ['a .link file', one('/etc/systemd/network/10-lan.link', '[Link]\nName=lan'), /^warning: udev sets up/],
   [
-    'a udev rule for a card',
-    one('/etc/udev/rules.d/70-net.rules', 'SUBSYSTEM=="net", NAME="lan"'),
-    /^warning: udev sets up/,
-  ],
-  [
-    'a udev rule without quotes',
-    one('/etc/udev/rules.d/70-tty.rules', 'KERNEL==ttyUSB0, MODE="0666"'),
-    /^warning: udev ignores/,
-  ],
-  [
-    'a blacklisted driver',
-    one('/etc/modprobe.d/gpu.conf', 'blacklist nouveau'),
-    /^warning: .*modprobe.blacklist=nouveau/,
-  ],
-  [
-    'a sysctl without =',
-    one('/etc/sysctl.d/90-site.conf', 'vm.swappiness 1'),
-    /^warning: systemd-sysctl ignores/,
-  ],
-  [
     'a sysctl file without .conf',
     one('/etc/sysctl.d/90-site', 'vm.swappiness=1'),
     /^warning: systemd ignores/,
@@ -309,21 +193,10 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
     one('/etc/systemd/system/k3s.service.d/a.conf', '[Service]\nExecStart=/bin/k3s'),
     /^error: .*second/,
   ],
-  ['a unit that nothing starts', one(unit, service), /^warning: nothing enables/],
-  [
-    'a unit that is only enabled',
-    { ...one(unit, service), runcmd: ['systemctl enable backup'] },
-    /^warning: .*enable --now/,
-  ],
   [
     'a mount unit of another name',
     one('/etc/systemd/system/data.mount', '[Mount]\nWhere=/mnt/data'),
     /^error: .*mnt-data\.mount/,
-  ],
-  [
-    'a script that is not executable',
-    { ...one('/opt/a.sh', '#!/bin/sh'), runcmd: ['/opt/a.sh now'] },
-    /^warning: \/opt\/a.sh is not executable/,
   ],
 
   [
@@ -435,35 +308,11 @@ it.each<readonly [string, object]>([
     ),
   ],
   ['a template', one(template, '{{ template "base" . }}\n{{- if .IsRunningInUserNS }}\na = 1\n{{ end -}}')],
-  ['two CAs', one('/etc/ca.pem', '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n'.repeat(2))],
-  [
-    'a proxy for both roles',
-    files(
-      file('/etc/systemd/system/k3s.service.env', proxy),
-      file('/etc/systemd/system/k3s-agent.service.env', proxy),
-      file('/etc/environment', proxy),
-    ),
-  ],
-  [
-    'a proxy for a worker',
-    { muster: { roles: ['worker'] }, 'k3s-agent': { env: { HTTPS_PROXY: 'http://p' } } },
-  ],
   [
     'a static address',
     one(
       network,
       `# a\n${card}Address = fd00::7/64\nAddress=192.0.2.7/24\nGateway=_dhcp4\nDNS=192.0.2.1 \\\n  192.0.2.2\n[DHCPServer]\nPoolSize=9`,
-    ),
-  ],
-  [
-    'an enabled unit',
-    { ...one(unit, service), runcmd: ['systemctl enable backup', 'systemctl start backup.service'] },
-  ],
-  [
-    'a udev rule',
-    one(
-      '/etc/udev/rules.d/70-tty.rules',
-      'ACTION=="add", ATTRS{idVendor}=="0403", \\\n  SYMLINK+="plc", MODE:="0660"',
     ),
   ],
   ['an fstab', one('/etc/fstab', '# disks\n/swap none swap sw\nLABEL=a /var/lib/rancher ext4 nofail # fast')],

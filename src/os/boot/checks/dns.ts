@@ -9,7 +9,6 @@ type Place = Pick<RuleViolation, 'path' | 'line'>
 
 /** Name servers that a configuration sets in one place. */
 interface Setting {
-  readonly place: Place
   /** The resolv.conf that will list them. */
   readonly file: string
   readonly servers: readonly string[]
@@ -19,32 +18,11 @@ const machineFile = '/etc/resolv.conf'
 const resolvedFile = '/run/systemd/resolve/resolv.conf'
 const stubFile = /^(\/run\/systemd\/resolve\/stub-|(\/usr)?\/lib\/systemd\/)resolv\.conf$/
 
-/** Reports name servers that would loop, or that pods cannot use. */
+/** Reports name servers with which CoreDNS would exit. */
 export function checkDns(site: Site, flags: readonly WrittenFlag[]): readonly RuleViolation[] {
   const settings = settingsOf(site)
   const named = kubeletFiles(site, flags)
   const faultOf = (server: string): string | undefined => nameServerFault(server, site.config.spec.k3s)
-  const ofMachine = settings.filter(({ file }) => [machineFile, resolvedFile].includes(file))
-  const isUsable =
-    named.length > 0 ||
-    ofMachine.some(({ servers }) => servers.some((server) => faultOf(server) === undefined))
-  const warnings = settings.flatMap((setting): readonly RuleViolation[] => {
-    const { place, servers } = setting
-    const invalid = servers.find((server) => faultOf(server) === 'invalid')
-    if (invalid === undefined && (isUsable || !ofMachine.includes(setting))) return []
-    const message =
-      invalid === undefined
-        ? `pods get no name server from this${servers.length === 0 ? '' : `: CoreDNS cannot forward to ${servers.join(', ')}`}`
-        : `the name server \`${invalid}\` is ignored: it is not an IP address`
-    return [
-      {
-        ...place,
-        severity: 'warning',
-        message,
-        suggestion: 'List a name server by its routable IPv4 address.',
-      },
-    ]
-  })
   const errors = named.flatMap(({ place, file }): readonly RuleViolation[] => {
     const servers = serversIn(file, settings)
     const loop = servers?.find((server) => faultOf(server) === 'loop')
@@ -71,7 +49,7 @@ export function checkDns(site: Site, flags: readonly WrittenFlag[]): readonly Ru
       },
     ]
   })
-  return [...errors, ...warnings, ...forwardLoops(site)]
+  return [...errors, ...forwardLoops(site)]
 }
 
 /** Whether the configuration names a name server anywhere. */
@@ -91,28 +69,30 @@ function serversIn(file: string, settings: readonly Setting[]): readonly string[
 
 function settingsOf({ files, steps }: Site): readonly Setting[] {
   const inFiles = files.flatMap((file): readonly Setting[] => {
-    const path = [...file.key, 'content']
     if (/^\/(etc|run)\/systemd\/(network\/|resolved\.conf)/.test(file.path))
-      return linesOf(file).flatMap(({ line, text }) => {
+      return linesOf(file).flatMap(({ text }) => {
         const words = /^DNS\s*=\s*([^,"'_]+?)(?:\s+#.*)?$/.exec(text)?.[1]?.split(/\s+/)
         // systemd also takes a port, an interface and a name for TLS.
         const servers = words?.map((word) =>
           word.replace(/[%#].*/, '').replace(/^\[(.*)\].*|^([\d.]+):\d+$/, '$1$2'),
         )
-        return servers === undefined ? [] : [{ place: { path, line }, file: resolvedFile, servers }]
+        return servers === undefined ? [] : [{ file: resolvedFile, servers }]
       })
     if (file.text === undefined || file.text.startsWith('#!') || /\.ya?ml$/.test(file.path)) return []
     const servers = nameServersIn(file.text)
-    return file.appends && servers.length === 0 ? [] : [{ place: { path }, file: file.path, servers }]
+    return file.appends && servers.length === 0 ? [] : [{ file: file.path, servers }]
   })
   const inSteps = steps.flatMap(({ dns: { path = machineFile, nameservers = [] } = {} }) =>
-    nameservers.length === 0 ? [] : [{ place: { path: 'stages' }, file: path, servers: nameservers }],
+    nameservers.length === 0 ? [] : [{ file: path, servers: nameservers }],
   )
   return [...inFiles, ...inSteps]
 }
 
 /** The files that the configuration gives the kubelet as its resolv.conf. */
-function kubeletFiles({ files }: Site, flags: readonly WrittenFlag[]): readonly Omit<Setting, 'servers'>[] {
+function kubeletFiles(
+  { files }: Site,
+  flags: readonly WrittenFlag[],
+): readonly { place: Place; file: string }[] {
   const inFlags = flags.map(({ path, line, name, value }) => ({
     place: { path, line },
     file: /^(?:kubelet-arg=-*)?resolv-conf=(.+)/.exec(`${name}=${value}`)?.[1],

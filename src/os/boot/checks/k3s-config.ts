@@ -35,10 +35,8 @@ export function readK3sConfig(site: Site): {
   for (const file of site.files.filter(({ path }) => isK3sFile(path))) {
     const { documents, faults: syntax } = readYaml(file, 'k3s would not start')
     faults.push(...syntax)
-    const [first, second] = documents
+    const [first] = documents
     if (first === undefined) continue
-    if (second !== undefined)
-      faults.push(warningIn(file, second.lineOf(), 'k3s reads only the first YAML document'))
     if (!isRecord(first.value)) {
       faults.push(
         errorIn(
@@ -92,22 +90,14 @@ function keyFault({ config }: Site, file: SiteFile, key: string, line: number): 
       '`data-dir` is ignored: the data is in /var/lib/rancher/k3s',
       'To move it to another disk, mount that disk there with /etc/fstab.',
     )
-  const { k3s } = config.spec
-  const inSpec = Object.hasOwn(k3s.serverArgs, name) || Object.hasOwn(k3s.agentArgs, name)
-  const isManaged = managedKeys.has(name) && (name !== 'disable' || k3s.disable.length > 0)
-  if (!isManaged && !inSpec) return undefined
-  const suggestion =
-    managedKeys.get(name) ??
-    `Set it in one place, or write \`${name}+\` in a file such as config.yaml.d/60-site.yaml.`
-  // `config.yaml` sorts before its directory.
-  if (file.path < configPath)
-    return warningIn(
-      file,
-      line,
-      `\`${name}\` is ignored wherever muster sets it too: ${configPath} is read later`,
-      suggestion,
-    )
-  return isManaged && key === name
-    ? warningIn(file, line, `\`${name}\` replaces the value that muster sets for the cluster`, suggestion)
+  const isManaged = managedKeys.has(key) && (key !== 'disable' || config.spec.k3s.disable.length > 0)
+  // `config.yaml` sorts before its directory, and muster's own file wins over earlier ones.
+  return isManaged && file.path >= configPath
+    ? warningIn(
+        file,
+        line,
+        `\`${key}\` replaces the value that muster sets for the cluster`,
+        managedKeys.get(key),
+      )
     : undefined
 }

@@ -1,8 +1,6 @@
 import type { RuleViolation, WrittenFlag } from '../../../config/index.ts'
-import { isK3sFile, k3sEnvironmentFiles, parseEnvironment } from '../../../config/index.ts'
-import { ownedPaths } from '../../../core/k3s/files.ts'
-import { checkRegistries, isNeverWritten } from './registries.ts'
-import { errorIn, phases, warningIn } from './site.ts'
+import { checkRegistries } from './registries.ts'
+import { errorIn, mentions, warningIn } from './site.ts'
 import type { Site, SiteFile } from './site.ts'
 import { isRecord, readYaml } from './yaml-file.ts'
 
@@ -10,7 +8,6 @@ import { isRecord, readYaml } from './yaml-file.ts'
 
 const manifests = '/var/lib/rancher/k3s/server/manifests'
 const agentSettings = '/var/lib/rancher/k3s/agent/etc'
-const environmentFiles = Object.values(k3sEnvironmentFiles).flat()
 
 /** Whether k3s applies this file to the cluster. */
 export function isManifest(path: string): boolean {
@@ -31,19 +28,18 @@ export function checkK3sFiles(site: Site, flags: readonly WrittenFlag[]): readon
     .map(({ file }) => file)
   const faults = site.files.flatMap((file): readonly RuleViolation[] => {
     const { path } = file
-    const replaced = overwrittenFault(file)
-    if (replaced !== undefined) return [replaced]
+    if (/^\/etc\/systemd\/system\/k3s(-agent)?\.service$/.test(path)) {
+      const message = "this unit would hide muster's own, and k3s would not be started"
+      return [errorIn(file, undefined, message, `Write a drop-in, such as ${path}.d/60-site.conf.`)]
+    }
     if (isManifest(path)) return checkManifest(file)
-    if (registries.has(path)) return [...checkRegistries(file, site), ...tooLate(file)]
+    if (registries.has(path)) return checkRegistries(file)
     if (
       kubelet.includes(path) ||
       (path.startsWith(`${agentSettings}/kubelet.conf.d/`) && path.endsWith('.conf'))
     )
-      return [...checkKubeletConfig(file), ...tooLate(file)]
-    if (/\/containerd\/config(-v3)?\.toml\.tmpl$/.test(path))
-      return [...checkTemplate(file), ...tooLate(file)]
-    if (environmentFiles.includes(path)) return [...checkEnvironment(file), ...tooLate(file)]
-    return isK3sFile(path) || named.some((flag) => flag.file === path) ? tooLate(file) : []
+      return checkKubeletConfig(file)
+    return /\/containerd\/config(-v3)?\.toml\.tmpl$/.test(path) ? checkTemplate(file) : []
   })
   // Without an installation, the file may be for a system that has files of its own.
   const missing =
@@ -68,37 +64,22 @@ function fileNamedBy({ name, value }: WrittenFlag): string | undefined {
     : undefined
 }
 
-function tooLate(file: SiteFile): readonly RuleViolation[] {
-  if (file.phase < phases.indexOf('network')) return []
-  const message = `k3s reads this file at startup and does not wait for the stage \`${phases[file.phase]}\``
-  return [warningIn(file, undefined, message, 'Write it in `write_files` or in the stage `boot`.')]
-}
-
-function overwrittenFault(file: SiteFile): RuleViolation | undefined {
-  const { path } = file
-  const overwritten = (by: string, suggestion: string): RuleViolation =>
-    warningIn(file, undefined, `${by} overwrites this file at each start`, suggestion)
-  if (/^\/etc\/systemd\/system\/k3s(-agent)?\.service$/.test(path))
-    return errorIn(
-      file,
-      undefined,
-      "this unit would hide muster's own, and k3s would not be started",
-      `Write a drop-in, such as ${path}.d/60-site.conf.`,
+/** Whether a file would be missing on a machine, unless its image was built with it. */
+function isNeverWritten(site: Site, path: string): boolean {
+  const isOfSystem =
+    /^\/(usr|run|proc|dev|config|persist|etc\/ssl\/certs|var\/lib\/rancher\/k3s\/(agent|server\/(tls|cred)))\/|^\/etc\/resolv\.conf$/.test(
+      path,
     )
-  if (ownedPaths.includes(path))
-    return overwritten('muster', 'Use /etc/rancher/k3s/config.yaml.d/60-site.yaml.')
-  if (path === `${agentSettings}/containerd/config.toml`)
-    return overwritten(
-      'k3s',
-      'Write config-v3.toml.tmpl in the same directory, starting with `{{ template "base" . }}`.',
-    )
-  if (path === `${agentSettings}/kubelet.conf.d/00-k3s-defaults.conf`)
-    return overwritten('k3s', 'Use another name, such as 90-site.conf.')
-  const packaged = ['ccm', 'coredns', 'local-storage', 'rolebindings', 'runtimes', 'traefik']
-  if (!packaged.some((name) => path === `${manifests}/${name}.yaml`)) return undefined
-  const message =
-    'k3s ships a manifest with this name: it overwrites the file at each start, or deletes it if the component is disabled'
-  return warningIn(file, undefined, message, 'Use another file name.')
+  const isWritten = site.files.some(
+    (file) => file.path === path || (file.path.endsWith('/') && path.startsWith(file.path)),
+  )
+  return (
+    path.startsWith('/') &&
+    !isOfSystem &&
+    !isWritten &&
+    !site.steps.some(({ dns }) => dns?.path === path) &&
+    !mentions(site, path)
+  )
 }
 
 function checkManifest(file: SiteFile): readonly RuleViolation[] {
@@ -166,17 +147,4 @@ function checkTemplate(file: SiteFile): readonly RuleViolation[] {
   const message =
     "this template replaces k3s' entire containerd configuration, including its paths, CNI and registries"
   return [warningIn(file, 1, message, 'To extend it, begin with `{{ template "base" . }}`.')]
-}
-
-function checkEnvironment(file: SiteFile): readonly RuleViolation[] {
-  return parseEnvironment(file.text ?? '')
-    .filter(({ name }) => name.startsWith('K3S_'))
-    .map(({ name, line }) =>
-      warningIn(
-        file,
-        line,
-        `${name} is ignored: muster passes no \`K3S_\` variable to k3s`,
-        'Use `muster.k3s.server_args` or `agent_args` for flags that muster does not set itself.',
-      ),
-    )
 }

@@ -4,7 +4,7 @@ import { keysDirectory } from '../plan-keys.ts'
 import { errorIn, linesOf, mentions, warningIn } from './site.ts'
 import type { Site, SiteFile } from './site.ts'
 
-// Files that can lock the operator out: those of sshd and sudo, and those in a home directory.
+// Files that can lock the operator out: those of sshd and sudo, and those in `~/.ssh`.
 
 /** Keywords that Debian's OpenSSH 9.2 takes `yes` or `no` for. */
 const switches: readonly string[] =
@@ -34,7 +34,7 @@ const keywords: readonly string[] =
     .split(/\s+/)
     .concat(switches)
 
-/** Checks a file of sshd or sudo, or one in a home directory. */
+/** Checks a file of sshd or sudo, or one in `~/.ssh`. */
 export function checkLoginFile(file: SiteFile, site: Site): readonly RuleViolation[] {
   const { path, mode, owner } = file
   if (/^\/etc\/ssh\/sshd_config(\.d\/[^/]+\.conf)?$/.test(path)) return checkSshd(file)
@@ -48,7 +48,7 @@ export function checkLoginFile(file: SiteFile, site: Site): readonly RuleViolati
         'Use `permissions: "0440"` and no `owner`.',
       ),
     ]
-  const user = /^\/home\/([^/]+)\//.exec(path)?.[1]
+  const user = /^\/home\/([^/]+)\/\.ssh\//.exec(path)?.[1]
   if (
     user === undefined ||
     !isRoots ||

@@ -1,6 +1,6 @@
 import type { RuleViolation } from '../../../config/index.ts'
 import { closest } from '../../../config/index.ts'
-import { errorIn, linesOf, mentions, warningIn } from './site.ts'
+import { errorIn, linesOf, warningIn } from './site.ts'
 import type { Site, SiteFile } from './site.ts'
 
 // Units and other files in systemd's syntax (systemd.syntax(7)). systemd skips what it cannot read, and only logs it.
@@ -89,7 +89,7 @@ const daemonSections: Readonly<Record<string, string>> = {
 
 /** Checks units, their drop-ins, and the settings of systemd's daemons. */
 export function checkSystemdFiles(site: Site): readonly RuleViolation[] {
-  const faults = site.files.flatMap((file) => {
+  return site.files.flatMap((file) => {
     const daemon = /^\/etc\/systemd\/(journald|logind|resolved|system|timesyncd)\.conf(\.d\/.*\.conf)?$/.exec(
       file.path,
     )?.[1]
@@ -101,24 +101,11 @@ export function checkSystemdFiles(site: Site): readonly RuleViolation[] {
     if (unit === undefined) return []
     const { assignments, faults: syntax } = readIni(file, unitSections)
     if (syntax.length > 0) return syntax
-    const programs = assignments
-      .filter(({ key }) => key.startsWith('Exec'))
-      .flatMap(({ line, value }) => {
-        const message = notExecutable(site, value.replace(/^[-@+!:]+/, ''))
-        return message === undefined ? [] : [warningIn(file, line, message, executableMode)]
-      })
-    return [
-      ...programs,
-      ...(dropIn === undefined
-        ? checkUnit(site, file, unit, assignments)
-        : checkDropIn(file, unit, assignments)),
-    ]
+    return dropIn === undefined ? checkUnit(file, unit, assignments) : checkDropIn(file, unit, assignments)
   })
-  return [...faults, ...checkCommands(site)]
 }
 
 function checkUnit(
-  site: Site,
   file: SiteFile,
   unit: string,
   assignments: readonly Assignment[],
@@ -151,36 +138,7 @@ function checkUnit(
         `Name the file ${name}.`,
       ),
     ]
-  if (valueOf('WantedBy') === undefined || /^k3s(-agent)?\./.test(unit) || mayBeStarted(site, file, unit))
-    return []
-  return [
-    warningIn(
-      file,
-      undefined,
-      'nothing enables or starts this unit',
-      `Add \`systemctl: {enable: [${unit}]}\` to a step of \`stages.boot\`.`,
-    ),
-  ]
-}
-
-/** Whether a step, a command or another unit names this one, or a timer or socket has its name. */
-function mayBeStarted({ steps, commands, files }: Site, file: SiteFile, unit: string): boolean {
-  const stem = unit.replace(/@?\.\w+$/, '')
-  const others = files.filter((other) => other !== file)
-  const inSteps = steps.flatMap(({ systemctl }) => [
-    ...(systemctl?.enable ?? []),
-    ...(systemctl?.start ?? []),
-  ])
-  return (
-    inSteps.some((name) => name.startsWith(stem)) ||
-    others.some(
-      ({ path }) =>
-        path !== file.path && path.startsWith(`/etc/systemd/system/${stem}.`) && !path.includes('.d/'),
-    ) ||
-    [...commands, ...others].some(
-      ({ text = '' }) => text.includes(unit) || (text.includes('systemctl') && text.includes(stem)),
-    )
-  )
+  return []
 }
 
 function checkDropIn(
@@ -201,38 +159,4 @@ function checkDropIn(
         ),
       ]
     : [errorIn(file, start.line, 'systemd refuses a second `ExecStart=`: k3s would not start', suggestion)]
-}
-
-const executableMode = 'Add `permissions: "0755"` to the file.'
-
-function notExecutable(site: Site, command: string): string | undefined {
-  const program = command.trim().split(/[\s;]/)[0] ?? ''
-  const file = site.files.findLast(({ path }) => path === program)
-  return file === undefined || (file.mode & 0o111) !== 0 || mentions(site, 'chmod')
-    ? undefined
-    : `${program} is not executable`
-}
-
-function checkCommands(site: Site): readonly RuleViolation[] {
-  const starts = [
-    ...site.commands.flatMap(
-      ({ text }) => text.match(/\bsystemctl\b[^\n;&|]*(\b(re)?start\b|--now)[^\n;&|]*/g) ?? [],
-    ),
-    ...site.steps.flatMap(({ systemctl }) => [...(systemctl?.enable ?? []), ...(systemctl?.start ?? [])]),
-  ].join(' ')
-  return site.commands.flatMap(({ key: path, text }): readonly RuleViolation[] => {
-    const message = notExecutable(site, text)
-    if (message !== undefined) return [{ path, message, suggestion: executableMode, severity: 'warning' }]
-    const unit = /\bsystemctl +enable +([\w@.-]+)/.exec(text)?.[1]
-    if (unit === undefined || unit.startsWith('-') || starts.includes(unit.replace(/\.service$/, '')))
-      return []
-    return [
-      {
-        path,
-        message: `this does not start ${unit}, now or after a reboot: /etc is new at each boot`,
-        suggestion: 'Write `systemctl enable --now`.',
-        severity: 'warning',
-      },
-    ]
-  })
 }
