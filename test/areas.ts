@@ -252,7 +252,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   publishing: { paths: ['scripts/release.ts', 'scripts/release/**'], parts: ['lab-publishing'] },
   lab: { paths: ['src/lab/*', 'src/lab/{machine,os}/**', 'src/cli/commands/lab*.ts'], parts: ['lab-readme'] },
-  emulation: { paths: ['src/lab/vm/**', 'src/cli/commands/vm*.ts'], parts: ['vm-life'] },
+  emulation: { paths: ['src/lab/vm/**', 'src/cli/commands/{vm*,lab-verbs}.ts'], parts: ['vm-life'] },
   // Everything runs on these, so only the release tier covers them fully. `life` plays each command once.
   shared: {
     paths: [

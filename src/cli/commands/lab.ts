@@ -1,7 +1,5 @@
 import { statSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { apiVersion } from '../../api/resources.ts'
 import type { ExitCode } from '../../errors/index.ts'
 import { type NetworkMode, placesModes } from '../../lab/addresses.ts'
 import type { Admission } from '../../core/model/access.ts'
@@ -9,31 +7,61 @@ import type { Lab } from '../../lab/lab.ts'
 import type { LabGoal } from '../../lab/observe.ts'
 import type { LabOptions } from '../../lab/up.ts'
 import { isExecutable } from '../../system/files.ts'
-import { Redraw } from '../../terminal/redraw.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import { checkedConfig } from '../checked-config.ts'
 import { k3sFile } from '../k3s-release.ts'
-import { type Command, type Flag, type Invocation, outputFlag, timeFlag } from '../command.ts'
-import { formatOf, resourceText } from '../render.ts'
+import { type Command, type Flag, type Invocation, timeFlag } from '../command.ts'
 import { labHints, rehearsalHints } from './lab-hints.ts'
 import { labNameFlag, refuseBesideConfig, reportOutcome, spelledCommand } from './lab-outcome.ts'
+import { type LabKind, wholeLabVerbs } from './lab-verbs.ts'
 
-/** The lab that `--name` names. Throws ERR_LAB_ABSENT. */
-export async function labOf({ flags }: Invocation): Promise<Lab> {
-  const { openLab } = await import('../../lab/lab.ts')
-  return openLab(flags.text('name'))
-}
+const goals = {
+  chartered: 'every host has the initial plan',
+  active: 'the initial servers are running',
+  ready: 'k3s is ready on every host',
+} satisfies Record<LabGoal, string>
 
 export const waitFlags: Readonly<Record<'wait' | 'timeout', Flag>> = {
   wait: {
     type: 'string',
     value: 'GOAL',
-    choices: ['chartered', 'active', 'ready', 'none'],
+    choices: [...Object.keys(goals), 'none'],
     default: 'active',
     summary: 'state to wait for',
   },
   timeout: timeFlag('180', 'how long to wait, such as 90s or 3m'),
+}
+
+export const hostLabs: LabKind<Lab> = {
+  group: 'lab',
+  title: 'lab',
+  member: 'host',
+  goals,
+  timeoutFlag: waitFlags.timeout,
+  canDelay: false,
+  names: async () => (await import('../../lab/state.ts')).labHome.names(),
+  open: async ({ flags }) => (await import('../../lab/lab.ts')).openLab(flags.text('name')),
+  end: async (name) => (await import('../../lab/down.ts')).endLab(name),
+  members: (lab) => lab.hosts.map(({ name }) => name),
+  async requireMember(lab, name) {
+    const { hostOf } = await import('../../lab/state.ts')
+    const { isRelay } = await import('../../lab/relay.ts')
+    if (!isRelay(lab.state, name)) hostOf(lab.state, name)
+  },
+  async status(lab) {
+    const { hostColumns, placeColumns } = await import('../../lab/progress.ts')
+    const [items, { locations }] = [await lab.status(), lab]
+    return {
+      kind: 'LabHostList',
+      items,
+      tables: (view) =>
+        formatTable(hostColumns, items, view) +
+        (locations.length === 0 ? '' : `\n${formatTable(placeColumns, locations, view)}`),
+    }
+  },
+  wait: (invocation, lab, goal) => waitAndReport(invocation, lab, goal as LabGoal),
+  log: (lab, name, lines) => lab.log(name, lines),
 }
 
 export const labCommands: readonly Command[] = [
@@ -121,62 +149,7 @@ router too, and a machine named \`relay\` runs \`muster relay\`; \`lab kill\`, \
     ],
     run: up,
   },
-  {
-    path: ['lab', 'status'],
-    summary: 'Show the status of each lab host',
-    flags: {
-      watch: { type: 'boolean', short: 'w', summary: 'refresh every second' },
-      ...outputFlag,
-      ...labNameFlag,
-    },
-    examples: ['muster lab status', 'muster lab status --watch', 'muster lab status -o json'],
-    run: async (invocation) => {
-      const { flags, signal, terminal } = invocation
-      const lab = await labOf(invocation)
-      const { hostColumns, placeColumns } = await import('../../lab/progress.ts')
-      const screen = new Redraw(terminal.stdout)
-      do {
-        const items = await lab.status()
-        const list = { apiVersion, kind: 'LabHostList', items } as const
-        const text = await resourceText(terminal, formatOf(invocation), list, (view) => {
-          const { locations } = lab
-          const places = locations.length === 0 ? '' : `\n${formatTable(placeColumns, locations, view)}`
-          return `${formatTable(hostColumns, items, view)}${places}`
-        })
-        if (flags.isSet('watch') && terminal.stdout.isTTY === true) screen.draw(text)
-        else terminal.stdout.write(text)
-        if (flags.isSet('watch')) await sleep(1_000, undefined, { signal }).catch(() => undefined)
-      } while (flags.isSet('watch') && !signal.aborted)
-    },
-  },
-  {
-    path: ['lab', 'wait'],
-    summary: 'Wait until every host has reached a goal',
-    description: `Goals: \`chartered\` (every host has the initial plan), \`active\` (the initial servers are running),
-\`ready\` (k3s is ready on every host).`,
-    positionals: [{ name: 'GOAL', choices: ['chartered', 'active', 'ready'] }],
-    flags: { timeout: waitFlags.timeout, ...labNameFlag },
-    examples: ['muster lab wait active --timeout 3m'],
-    run: async (invocation) => {
-      const lab = await labOf(invocation)
-      return waitAndReport(invocation, lab, invocation.words[0] as LabGoal)
-    },
-  },
-  {
-    path: ['lab', 'down'],
-    summary: 'Stop a lab and delete its files',
-    flags: { ...labNameFlag, all: { type: 'boolean', summary: 'remove all your labs' } },
-    examples: ['muster lab down', 'muster lab down --all'],
-    run: async ({ flags, terminal }) => {
-      const { endLab } = await import('../../lab/down.ts')
-      const { labHome } = await import('../../lab/state.ts')
-      const names = flags.isSet('all') ? labHome.names() : [flags.text('name') ?? '']
-      for (const name of names) {
-        await endLab(name)
-        terminal.stderr.write(`lab ${name} removed\n`)
-      }
-    },
-  },
+  ...wholeLabVerbs(hostLabs),
 ]
 
 /** With more, everything else on this machine becomes slow. */

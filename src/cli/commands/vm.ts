@@ -1,4 +1,3 @@
-import { apiVersion } from '../../api/resources.ts'
 import type { ExitCode } from '../../errors/index.ts'
 import type { VmNetworkMode } from '../../lab/vm/addresses.ts'
 import type { VmGoal } from '../../lab/vm/observe.ts'
@@ -6,18 +5,12 @@ import type { OtherIso, VmOptions } from '../../lab/vm/up.ts'
 import type { VmAwaited, VmLab } from '../../lab/vm/vm-lab.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
-import { type Command, type Flag, type Invocation, outputFlag, timeFlag } from '../command.ts'
+import { type Command, type Flag, type Invocation, timeFlag } from '../command.ts'
 import { checkedConfig, injectInto } from '../checked-config.ts'
-import { formatOf, printResource } from '../render.ts'
 import { labNameFlag, refuseBesideConfig, spelledCommand, reportOutcome } from './lab-outcome.ts'
+import { type LabKind, wholeLabVerbs } from './lab-verbs.ts'
 import { archFlag, archOf, imageDirectory } from '../arch-flag.ts'
 import { readGivenBytes, savedText } from '../../system/saved-text.ts'
-
-/** The lab that `--name` names. Throws ERR_VM_ABSENT. */
-export async function vmLabOf({ flags }: Invocation): Promise<VmLab> {
-  const { openVmLab } = await import('../../lab/vm/vm-lab.ts')
-  return openVmLab(flags.text('name'))
-}
 
 /** The ISO that `--iso` and `--arch` name. */
 export async function isoOf(invocation: Invocation): Promise<OtherIso> {
@@ -30,7 +23,12 @@ export async function isoOf(invocation: Invocation): Promise<OtherIso> {
   }
 }
 
-const goals = ['installed', 'chartered', 'active', 'ready'] as const
+const goals = {
+  installed: 'every machine has booted from its disk',
+  chartered: 'every machine has the initial plan',
+  active: 'the initial servers are running',
+  ready: 'k3s is ready on every machine',
+} satisfies Record<VmGoal, string>
 
 const timeoutFlag: Flag = timeFlag('20m', 'how long to wait, such as 90s or 3m')
 
@@ -40,6 +38,27 @@ const networkFlag: Flag = {
   choices: ['dhcp', 'link-local'],
   default: 'dhcp',
   summary: 'how machines get their addresses',
+}
+
+export const machineLabs: LabKind<VmLab> = {
+  group: 'vm',
+  title: 'VM lab',
+  member: 'machine',
+  goals,
+  timeoutFlag,
+  canDelay: true,
+  names: async () => (await import('../../lab/vm/state.ts')).vmHome.names(),
+  open: async ({ flags }) => (await import('../../lab/vm/vm-lab.ts')).openVmLab(flags.text('name')),
+  end: async (name) => (await import('../../lab/vm/down.ts')).endVms(name),
+  members: (lab) => lab.machines.map(({ name }) => name),
+  requireMember: async (lab, name) => void (await import('../../lab/vm/state.ts')).machineOf(lab.state, name),
+  async status(lab) {
+    const { machineColumns } = await import('../../lab/vm/observe.ts')
+    const items = await lab.status()
+    return { kind: 'VmMachineList', items, tables: (view) => formatTable(machineColumns, items, view) }
+  },
+  wait: (invocation, lab, goal) => waitAndReport(invocation, lab, goal as VmGoal),
+  log: (lab, name, lines) => lab.console(name, lines),
 }
 
 export const vmCommands: readonly Command[] = [
@@ -110,7 +129,7 @@ the CPU and booting takes minutes.`,
       wait: {
         type: 'string',
         value: 'GOAL',
-        choices: [...goals, 'none'],
+        choices: [...Object.keys(goals), 'none'],
         default: 'chartered',
         summary: 'state to wait for',
       },
@@ -126,49 +145,7 @@ the CPU and booting takes minutes.`,
     ],
     run: up,
   },
-  {
-    path: ['vm', 'status'],
-    summary: 'Show the status of each emulated machine',
-    flags: { ...outputFlag, ...labNameFlag },
-    examples: ['muster vm status', 'muster vm status -o json'],
-    run: async (invocation) => {
-      const lab = await vmLabOf(invocation)
-      const { machineColumns } = await import('../../lab/vm/observe.ts')
-      const items = await lab.status()
-      const list = { apiVersion, kind: 'VmMachineList', items } as const
-      await printResource(invocation.terminal, formatOf(invocation), list, (view) =>
-        formatTable(machineColumns, items, view),
-      )
-    },
-  },
-  {
-    path: ['vm', 'wait'],
-    summary: 'Wait until every machine has reached a goal',
-    description: `Goals: \`installed\` (every machine has booted from its disk), \`chartered\` (every machine has the initial plan),
-\`active\` (the initial servers are running), \`ready\` (k3s is ready on every machine).`,
-    positionals: [{ name: 'GOAL', choices: goals }],
-    flags: { timeout: timeoutFlag, ...labNameFlag },
-    examples: ['muster vm wait active --timeout 10m'],
-    run: async (invocation) => {
-      const lab = await vmLabOf(invocation)
-      return waitAndReport(invocation, lab, invocation.words[0] as VmGoal)
-    },
-  },
-  {
-    path: ['vm', 'down'],
-    summary: 'Stop a VM lab and delete its files',
-    flags: { ...labNameFlag, all: { type: 'boolean', summary: 'remove all your VM labs' } },
-    examples: ['muster vm down', 'muster vm down --all'],
-    run: async ({ flags, terminal }) => {
-      const { endVms } = await import('../../lab/vm/down.ts')
-      const { vmHome } = await import('../../lab/vm/state.ts')
-      const names = flags.isSet('all') ? vmHome.names() : [flags.text('name') ?? '']
-      for (const name of names) {
-        await endVms(name)
-        terminal.stderr.write(`lab ${name} removed\n`)
-      }
-    },
-  },
+  ...wholeLabVerbs(machineLabs),
   {
     path: ['vm', 'switch'],
     summary: 'Run the network switch of a VM lab in the foreground (started by `vm up`)',
