@@ -62,7 +62,7 @@ async function playRound(lab: Lab, version: string): Promise<void> {
   await succeed(lab, `muster volume move hello/notes --to ${node === 'h1' ? 'h2' : 'h1'} --yes`)
   await succeed(
     lab,
-    'muster status --site || true; muster events; muster support bundle.tgz; rm bundle.tgz',
+    'muster status --all || true; muster events; muster support bundle.tgz; rm bundle.tgz',
     node,
   )
   // As from a laptop, where each command is a peer that the node has never seen.

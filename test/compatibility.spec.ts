@@ -7,7 +7,13 @@ import { expect, it } from 'vitest'
 import { surfaceOf } from './support/surface.ts'
 
 /** What was removed on purpose. The changelog must say so. */
-const removals: readonly RegExp[] = []
+const removals: readonly RegExp[] = [
+  // `muster upgrade --site` was the earlier spelling of `muster rollout start`, and had its flags.
+  /^command upgrade: --(image|operator-key|passphrase-file|follow|poll-interval|dry-run|no-wait|timeout)\b/,
+  /^command upgrade: --(max-unavailable|window|check|without|include)=/,
+  // These upgraded nodes of 0.1.0.
+  /^command (upgrade|rollout start): --ssh-key=/,
+]
 
 const taught = readFileSync(join(import.meta.dirname, 'fixtures/taught-by-0.5.0.txt'), 'utf8')
   .trimEnd()

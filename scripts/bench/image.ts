@@ -54,7 +54,7 @@ function build(source: string): Printed {
   try {
     const { status, stdout } = spawnSync(
       process.execPath,
-      [source, 'image', 'build', '--key', testImageKey(), '--out', output, '-o', 'json'],
+      [source, 'image', 'build', '--signing-key', testImageKey(), '--out', output, '-o', 'json'],
       { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] },
     )
     if (status !== 0) throw new Error('the image could not be built')

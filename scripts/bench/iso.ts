@@ -27,7 +27,7 @@ export function measureIso(runs: number, current: Version, previous: Version): r
     if (status !== 0) throw new Error(`${program} failed: ${stderr}`)
     return { seconds: (performance.now() - begin) / 1_000, stdout }
   }
-  const key = ['--key', testImageKey()]
+  const key = ['--signing-key', testImageKey()]
   const versions = { current, previous }
   for (const [name, { source }] of Object.entries(versions))
     timed(process.execPath, source, 'image', 'build', '--as-base', '--k3s', 'none', ...key, '--out', name)

@@ -50,12 +50,12 @@ export async function measureRelease(
       '--no-wait',
       '--window',
       window,
-      '--key',
+      '--operator-key',
       operatorKeyOf(lab.state),
       '--socket',
       lab.socket('h1'),
     ]
-    await mustRun([...program, 'upgrade', '--site', after, ...flags], { timeoutMs: 1_800_000 })
+    await mustRun([...program, 'rollout', 'start', '--image', after, ...flags], { timeoutMs: 1_800_000 })
     const speedSince = (at: number): number => (sizeMiB * mebibyte) / 1_000 / (performance.now() - at)
     const startedAt = performance.now()
     const ping = await lab.spawn('h1', ['ping', '-i', '0.02', assignment!.address4])

@@ -69,7 +69,7 @@ async function followChannels(
   await os.push(image, osTag)
   await succeed(
     lab,
-    `cd /; unset MUSTER_SITE; muster upgrade --site ${osTag} --follow --key ${operatorKeyOf(lab.state)}`,
+    `cd /; unset MUSTER_SITE; muster rollout start --image ${osTag} --follow --operator-key ${operatorKeyOf(lab.state)}`,
   )
   writeHello(lab, '1.1.0')
   await succeed(

@@ -40,7 +40,7 @@ function commandBlocks(command: Command): readonly string[] {
   })
   const shared = Object.entries(flagsOf(command))
     .filter(([, flag]) => common.has(flag))
-    .map(([name, { aliases }]) => `--${aliases?.[0] ?? name}`)
+    .map(([name]) => `--${name}`)
   return [
     `### muster ${command.path.join(' ')}`,
     `${prose(command.summary)}.`,

@@ -66,7 +66,7 @@ export class Owner {
   /** The flag that signs with any valid key. A site folder has its own. */
   get signed(): string {
     if (this.site.folder !== '' && this.pick([true, false])) return ''
-    return `--key ${this.pick(this.beliefs.keys)}`
+    return `--operator-key ${this.pick(this.beliefs.keys)}`
   }
 
   /** A rising number for names and versions. */

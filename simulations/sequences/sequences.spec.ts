@@ -6,14 +6,16 @@ import { mutatedSources } from '../mutants/apply.ts'
 import { cases } from './cases.ts'
 import { tours, toursWithShop } from './generate.ts'
 import { mutants } from './mutants.ts'
-import { commandOperations, leftOut, shopOperations } from './operations/names.ts'
+import { commandNames, commandOperations, leftOut, shopOperations } from './operations/names.ts'
 import { pairs as overlaps, pairText, seededOverlap } from './overlaps/pairs.ts'
 import { Player, report } from './player.ts'
 
 test('every command is in the sequences, or is left out for a reason', () => {
   const names = commands.map(({ path, aliases = [] }) => [path, ...aliases].map((words) => words.join(' ')))
   const listed = [
-    ...[...commandOperations, ...shopOperations].map((name) => name.split(',')[0]!),
+    ...[...commandOperations, ...shopOperations]
+      .map((name) => name.split(',')[0]!)
+      .map((name) => commandNames[name] ?? name),
     ...Object.values(leftOut).flatMap((list) => list.split(/,\s+/)),
   ]
   const matches = (entry: string, spellings: readonly string[]): boolean =>

@@ -82,7 +82,7 @@ function identityDoubt({ quarantine, consensus }: NodeView): StatusInput['quaran
     reason: 'RolledBackDisk',
     message:
       "This node's disk was restored to an older state and is missing votes that other voters have seen, so it no longer votes.",
-    hint: 'Run `muster reset --level factory` to leave the cluster and rejoin as a new node.',
+    hint: 'Run `muster machine reset --level factory` to leave the cluster and rejoin as a new node.',
   }
 }
 

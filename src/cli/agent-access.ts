@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { StatusResource } from '../api/resources.ts'
 import type { MusterClient } from '../client/client.ts'
 import type { ChangeResult, ClientEvent, RequestOptions } from '../client/types.ts'
-import { type FlagValues, type Invocation, subjectOf } from './command.ts'
+import { type FlagValues, type Invocation } from './command.ts'
 import { confirmSigning, operatorKeyPath } from './operator-key.ts'
 import { reportExposure } from './report-exposure.ts'
 import { closeSiteSocket, sharedPassphraseOf, siteSocketOf } from './site-access.ts'
@@ -36,11 +36,10 @@ const clients = new WeakMap<object, Map<string | undefined, MusterClient>>()
 export async function clientOf(invocation: Invocation): Promise<MusterClient> {
   const { MusterClient } = await import('../client/client.ts')
   const remote = await siteSocketOf(invocation)
-  const { command, host, flags, terminal, line, site } = invocation
+  const { host, flags, terminal, line, site } = invocation
   const known = clients.get(line)?.get(host)
   if (known !== undefined) return known
-  // For a command about a machine, `--key` is a public key for images.
-  const key = subjectOf(command, flags) === 'agent' ? flags.text('key') : undefined
+  const key = flags.text('operator-key')
   if (key !== undefined) reportExposure(terminal, key, 'sign requests with it')
   const nameOfSite = async (): Promise<string> =>
     site?.settings().name ??

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util'
 import type { SiteFolder } from '../client/folder/site-folder.ts'
 import { didYouMean, spanMs } from '../client/input.ts'
-import { usage } from '../errors/index.ts'
+import { type MusterError, usage } from '../errors/index.ts'
 import { type Command, type Flag, FlagValues, hostFlag } from './command.ts'
 import { insteadOf } from './other-names.ts'
 
@@ -21,15 +21,6 @@ const helpFlag: Flag = { group: 'General', type: 'boolean', short: 'h', summary:
 export function flagsOf(command: Command): Readonly<Record<string, Flag>> {
   const host = command.takesHosts ? { ...hostFlag, multiple: true } : hostFlag
   return { ...command.flags, ...(command.subject && { host }), help: helpFlag }
-}
-
-/** Every name of a command's flags, with the flag and its key. */
-export function spellingsOf(command: Command): ReadonlyMap<string, Flag & { readonly key: string }> {
-  return new Map(
-    Object.entries(flagsOf(command)).flatMap(([key, flag]) =>
-      [...(flag.aliases ?? []), key].map((name) => [name, { ...flag, key }] as const),
-    ),
-  )
 }
 
 /**
@@ -72,16 +63,22 @@ export function findCommand(
   if (group.length > 0 && words.length === 1) return undefined
   if (group.length === 0) {
     const first = words[0] ?? ''
-    const near = insteadOf(first) || didYouMean(first, new Set(names.map(({ path }) => path[0] ?? '')))
+    const inGroups = commands.filter(({ path, hidden }) => !hidden && path[1] === first)
+    const near =
+      insteadOf(first) ||
+      anyOf(inGroups.map(({ path }) => path.join(' '))) ||
+      didYouMean(first, new Set(names.map(({ path }) => path[0] ?? '')))
     throw usage(`'${first}' is not a command${near}`)
   }
   const typed = words.slice(0, 2).join(' ')
   const listed = group.filter(({ path, command }) => path === command.path && !command.hidden)
   const verbs = [...new Set(group.map(({ path }) => path[1] ?? ''))]
-  const near = didYouMean(
-    typed,
-    verbs.map((verb) => `${words[0]} ${verb}`),
-  )
+  const near =
+    insteadOf(typed) ||
+    didYouMean(
+      typed,
+      verbs.map((verb) => `${words[0]} ${verb}`),
+    )
   const choices = [...new Set(listed.map(({ path }) => path[1]))].join(', ')
   const known = near === '' ? `. \`muster ${words[0]}\` takes: ${choices}` : near
   throw usage(`'${typed}' is not a command${known}`)
@@ -97,7 +94,7 @@ export function parseCommand(
   commands: readonly Command[] = [],
   site?: SiteFolder,
 ): ParsedCommand {
-  const flags = spellingsOf(command)
+  const flags = new Map(Object.entries(flagsOf(command)))
   const options = Object.fromEntries(
     [...flags].map(([name, flag]) => [
       name,
@@ -119,17 +116,7 @@ export function parseCommand(
     else list = words
     if (token.kind !== 'option') continue
     const flag = flags.get(token.name)
-    if (flag === undefined) {
-      const candidates = [...flags.keys()].map((name) => `--${name}`)
-      const isProgram = command.positionals?.at(-1)?.program === true
-      const isJson = token.name === 'json' && flags.has('output')
-      const advice = isJson
-        ? '; did you mean `-o json`?'
-        : isProgram
-          ? '; put the flags of the command to run after `--`'
-          : didYouMean(token.rawName, candidates)
-      throw usage(`${token.rawName} is not a flag of \`muster ${command.path.join(' ')}\`${advice}`)
-    }
+    if (flag === undefined) throw unknownFlag(command, token.rawName)
     const value = flag.type === 'boolean' ? 'true' : token.value
     const isBlank = value?.trim() === '' && flag.mayBeEmpty !== true
     // `--device $UNSET --dry-run`
@@ -138,20 +125,38 @@ export function parseCommand(
       throw usage(`${token.rawName} needs a value (${flag.value ?? 'TEXT'})`)
     if (flag.type === 'boolean' && token.value !== undefined) throw usage(`${token.rawName} takes no value`)
     checkChoice(token.rawName, value, flag.choices)
-    const given = values.get(flag.key) ?? []
+    const given = values.get(token.name) ?? []
     if (given.length > 0 && flag.type === 'string' && flag.multiple !== true) {
       throw usage(`${token.rawName} is given twice`)
     }
-    values.set(flag.key, [...given, value])
-    if (flag.takesList) list = values.get(flag.key)!
+    values.set(token.name, [...given, value])
+    if (flag.takesList) list = values.get(token.name)!
   }
-  for (const flag of flags.values()) {
-    if (flag.default !== undefined && !values.has(flag.key)) values.set(flag.key, [flag.default])
+  for (const [name, flag] of flags) {
+    if (flag.default !== undefined && !values.has(name)) values.set(name, [flag.default])
   }
   const usual = site && command.positionals?.[0]?.inSite?.(site, new FlagValues(values))
   if (words.length === 0 && usual !== undefined) words.push(usual)
   if (!values.has('help')) checkWords(command, words, commands)
   return { command, words, flags: new FlagValues(values) }
+}
+
+function unknownFlag(command: Command, typed: string): MusterError {
+  const name = command.path.join(' ')
+  const refusal = (advice: string): MusterError =>
+    usage(`${typed} is not a flag of \`muster ${name}\`${advice}`)
+  const known = Object.keys(flagsOf(command)).map((each) => `--${each}`)
+  if (typed === '--json' && known.includes('--output')) return refusal('; did you mean `-o json`?')
+  if (command.positionals?.at(-1)?.program === true)
+    return refusal('; put the flags of the command to run after `--`')
+  // `--key` for `--operator-key`
+  const longer = known.filter((each) => each.endsWith(typed.slice(1)) && typed.startsWith('--'))
+  return refusal(insteadOf(`${name} ${typed}`) || anyOf(longer) || didYouMean(typed, known))
+}
+
+/** A suggestion of all these names, as the end of a sentence; empty if there is none. */
+function anyOf(names: readonly string[]): string {
+  return names.length === 0 ? '' : `; did you mean ${names.map((name) => `'${name}'`).join(' or ')}?`
 }
 
 /** Reads a whole number from a flag. Throws ERR_USAGE if it is out of bounds. */
@@ -186,9 +191,10 @@ function checkWords(command: Command, words: readonly string[], commands: readon
     // `npm run lab -- down`
     const beside = [...command.path.slice(0, -1), surplus].join(' ')
     const isMeant = commands.some(({ path }) => path.join(' ') === beside)
-    throw usage(
-      `\`${name}\` does not take '${surplus}'${isMeant ? `; did you mean \`muster ${beside}\`?` : ''}`,
-    )
+    const advice = isMeant
+      ? `; did you mean \`muster ${beside}\`?`
+      : insteadOf([...command.path, surplus].join(' '))
+    throw usage(`\`${name}\` does not take '${surplus}'${advice}`)
   }
   const blank = words.includes('') ? (expected[words.indexOf('')] ?? expected.at(-1)) : undefined
   if (blank !== undefined && blank.program !== true) throw usage(`${blank.name} is empty`)

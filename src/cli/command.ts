@@ -39,8 +39,6 @@ export interface Flag {
   /** Name of the value in the help, for example `N`; strings only. */
   readonly value?: string
   readonly short?: string
-  /** Clearer names; the help shows the first. The code reads the flag by its key, which every release accepts. */
-  readonly aliases?: readonly string[]
   readonly choices?: readonly string[]
   readonly default?: string
   /** Its default in a site folder, given the flags that were typed. */
@@ -87,8 +85,6 @@ export interface Command {
    * remotely. A command without a subject takes no `--host`.
    */
   readonly subject?: 'agent' | 'machine'
-  /** With this flag, a command about the machine is about the agent: it applies to every node. */
-  readonly agentFlag?: string
   /** It is about one particular node, so in a site folder neither any server nor this computer will do. */
   readonly isPerNode?: true
   /** It may remove an operator key, which a site folder must follow. */
@@ -101,17 +97,14 @@ export interface Command {
   readonly replacesCluster?: true
   /** `--host` may be repeated. */
   readonly takesHosts?: true
-  /** Other names: of earlier releases, or of Kairos. A remote machine gets the first, so every release must know it. */
+  /** Other names, such as Kairos' verbs. */
   readonly aliases?: readonly (readonly string[])[]
   /** Only muster itself calls it. It works and has its own help, but no list of commands shows it. */
   readonly hidden?: true
+  /** Another command does the same. The reference describes this one, but the overview does not list it. */
+  readonly isUnlisted?: true
   /** Runs the command. Imports heavy modules itself, so that `--help` is fast. */
   readonly run: (invocation: Invocation) => Promise<ExitCode | void>
-}
-
-/** What a command is about when it is called with these flags. */
-export function subjectOf({ subject, agentFlag }: Command, flags: FlagValues): Command['subject'] {
-  return agentFlag !== undefined && flags.isSet(agentFlag) ? 'agent' : subject
 }
 
 /** Where a command reads and writes. Data goes to stdout, messages go to stderr. */

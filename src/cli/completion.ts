@@ -1,4 +1,4 @@
-import { spellingsOf } from './arguments.ts'
+import { flagsOf } from './arguments.ts'
 import { type Command, hostFlag } from './command.ts'
 
 // Completion scripts, generated from the table of commands. Only for names of nodes and hosts do they ask muster.
@@ -40,7 +40,7 @@ export function placesOf(commands: readonly Command[]): readonly Place[] {
       const here = path.join(' ')
       const [first] = command.positionals ?? []
       for (const choice of first?.choices ?? first?.suggestions ?? []) add(here, choice, '')
-      for (const [name, flag] of spellingsOf(command)) add(here, `--${name}`, flag.summary)
+      for (const [name, flag] of Object.entries(flagsOf(command))) add(here, `--${name}`, flag.summary)
     }
   }
   add('', '--host', hostFlag.summary)

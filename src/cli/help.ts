@@ -18,14 +18,14 @@ Inspect the cluster:
   dashboard     Watch the whole site, in the terminal or in a browser
   fleet         Show many sites; promote a release from one channel to the next
   get, netcheck List nodes, peers, conditions, addresses or the plan; check NAT
-  plan, role    Show which node has which role, and why
+  plan          Explain why a node has its role
   events, wait  Show what has happened; wait until this node reaches a state
   kubeconfig    Print the admin kubeconfig
 
 Change the cluster:
   app, stick    Build and apply applications; put updates on a USB stick
   rollout       Roll out an image to every node; show, pause, resume or abort it
-  config        Create, validate, show or roll out the configuration
+  config        Validate, show or roll out the configuration
   spec, start   Change cluster-wide settings; bootstrap without missing nodes
 
 Manage nodes and access:
@@ -64,13 +64,14 @@ Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid config.
 /** The top-level help, or the list of the commands that begin with the words of `group`. */
 export function overview(sections: readonly Section[], group: readonly string[] = []): string {
   if (group.length === 0) return topLevel
-  const listed = sections
+  const members = sections
     .flatMap(({ commands }) => commands)
     .filter(({ path, hidden }) => !hidden && group.every((word, index) => path[index] === word))
+  const listed = members.filter(({ isUnlisted }) => !isUnlisted)
   return `Usage: muster ${group.join(' ')} COMMAND [FLAGS]
 
 Commands:
-${linesOf(listed)}
+${linesOf(listed.length > 0 ? listed : members)}
 Run \`muster ${group.join(' ')} COMMAND --help\` for flags and examples.
 `
 }
@@ -155,7 +156,7 @@ function placeholder(positional: Positional): string {
 /** A flag as it is written, with the name of its value. */
 export function spell(name: string, flag: Flag): string {
   const short = flag.short === undefined ? '    ' : `-${flag.short}, `
-  return `${short}--${[...(flag.aliases?.slice(0, 1) ?? []), name].join(', --')}${flag.type === 'string' ? ` ${flag.value ?? 'TEXT'}` : ''}`
+  return `${short}--${name}${flag.type === 'string' ? ` ${flag.value ?? 'TEXT'}` : ''}`
 }
 
 /** What a flag does, its choices and its default. */

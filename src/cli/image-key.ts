@@ -29,7 +29,7 @@ export async function imageKeyPath(
 ): Promise<string> {
   const { signingKey } = await import('../os/image/signing.ts')
   const { imageCache } = await import('../os/image/kit.ts')
-  const given = flags.text('key') ?? site?.existing('imageKey')
+  const given = flags.text('signing-key') ?? site?.existing('imageKey')
   if (given === undefined && site !== undefined)
     throw new MusterError('ERR_SITE_IMAGE_KEY', { path: site.path('imageKey') })
   // Machines would trust any user who has left a key here.

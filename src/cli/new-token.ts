@@ -12,7 +12,7 @@ export async function printingNewToken<T>(
   run: (options: RequestOptions) => Promise<T>,
 ): Promise<T> {
   const { flags, terminal, site } = invocation
-  const copy = `${flags.text('key')}.new-tokens`
+  const copy = `${flags.text('operator-key')}.new-tokens`
   let isSaved = false
   const onToken = async (token: string): Promise<void> => {
     const isNoted =

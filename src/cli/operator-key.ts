@@ -18,10 +18,9 @@ export const passphraseFlag: Readonly<Record<'passphrase-file', Flag>> = {
 }
 
 /** Flags of every command that signs a request. */
-export const signingFlags: Readonly<Record<'key' | 'passphrase-file', Flag>> = {
-  key: {
+export const signingFlags: Readonly<Record<'operator-key' | 'passphrase-file', Flag>> = {
+  'operator-key': {
     group: 'Operator key',
-    aliases: ['operator-key'],
     type: 'string',
     value: 'FILE',
     inSite: (site) => site.path('operatorKey'),
@@ -32,7 +31,7 @@ export const signingFlags: Readonly<Record<'key' | 'passphrase-file', Flag>> = {
 
 /** The path in `--operator-key`. Throws ERR_USAGE if there is none. */
 export function operatorKeyPath({ flags }: Invocation): string {
-  const path = flags.text('key')
+  const path = flags.text('operator-key')
   if (path === undefined)
     throw usage('this request must be signed: pass the operator key with --operator-key FILE')
   return path

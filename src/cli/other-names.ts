@@ -1,14 +1,17 @@
 const listsNodes = '`muster get nodes` lists the nodes'
 const joins = '`muster agent` bootstraps or joins a cluster automatically'
 const explains = '`muster plan explain NODE` explains why a node has its role'
+const upgradesSite = '`muster rollout start --image SOURCE` upgrades a whole site'
 
-/** Commands of similar tools, and what to use in muster instead. */
+/** What people type who know a similar tool or follow an old hint, and what to use instead. No spelling is close to these. */
 const otherNames: Readonly<Record<string, string>> = {
   addresses: '`muster get addresses` lists the addresses',
   bootstrap: joins,
+  'config apply --site': '`--file` names the configuration',
   describe: explains,
   diagnose: '`muster why` explains what this node is waiting for',
   explain: explains,
+  'get members': listsNodes,
   join: joins,
   kubectl: '`muster kubeconfig` prints what kubectl needs',
   list: listsNodes,
@@ -20,13 +23,21 @@ const otherNames: Readonly<Record<string, string>> = {
   peers: '`muster get peers` lists the connections',
   ps: listsNodes,
   restart: '`systemctl restart muster` restarts the agent; k3s keeps running',
+  'rollout start --site': '`--image` names the image',
   server: '`muster agent` runs on every machine, and muster chooses the servers',
+  'status --site': '`--all` shows every node',
   uninstall:
     '`muster node leave` removes this node from its cluster; docs/guides/operating.md explains how to uninstall muster',
   up: '`muster lab up` starts a cluster on this computer',
+  'upgrade --image': upgradesSite,
+  'upgrade --site': upgradesSite,
+  'upgrade abort': '`muster rollout abort` ends a rollout',
+  'upgrade pause': '`muster rollout pause` pauses a rollout',
+  'upgrade resume': '`muster rollout resume` resumes a rollout',
+  'upgrade status': '`muster rollout status` shows a rollout',
 }
 
-/** What to use instead of another tool's command, as the end of a sentence; empty if the word is unknown. */
-export function insteadOf(word: string): string {
-  return Object.hasOwn(otherNames, word) ? `: ${otherNames[word]}` : ''
+/** What to use instead of these words, as the end of a sentence; empty if they are unknown. */
+export function insteadOf(typed: string): string {
+  return Object.hasOwn(otherNames, typed) ? `: ${otherNames[typed]}` : ''
 }

@@ -6,7 +6,7 @@ import { usage } from './arguments.ts'
 import type { Invocation } from './command.ts'
 
 /** Flags that name a local file. A remote command could not read it, and a key must never be sent. */
-const fileFlags = ['key', 'config'] as const
+const fileFlags = ['verify-key', 'config'] as const
 
 /**
  * Runs a whole command on the machine that `--host` names.

@@ -2,7 +2,7 @@ import type { SiteFolder } from '../client/folder/site-folder.ts'
 import { type ExitCode, MusterError } from '../errors/index.ts'
 import { closeClientOf } from './agent-access.ts'
 import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
-import { type Command, type Invocation, subjectOf, type Terminal } from './command.ts'
+import { type Command, type Invocation, type Terminal } from './command.ts'
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
 import { isForSite, nodeNameOf } from './site-access.ts'
@@ -51,10 +51,8 @@ export async function runCommandLine(
     if (hosts.length > 1 && !found.command.takesHosts) throw usage('--host is given twice')
     if (hosts.length > 1) return await runCommand({ ...invocation, hosts }, site)
     const host = hostOf(found.command, given, hosts[0], terminal)
-    const { path, aliases } = found.command
-    const remoteWords = [...(aliases?.[0] ?? path), ...found.rest]
     return await runCommand({ ...invocation, ...(host !== undefined && { host }) }, site, (each) =>
-      dispatch(each, remoteWords),
+      dispatch(each, [...found.command.path, ...found.rest]),
     )
   } catch (error) {
     return report(error, terminal, commandName)
@@ -63,14 +61,13 @@ export async function runCommandLine(
 
 /** Runs a command here or, as `argv`, on the machine that it is about. */
 async function dispatch(invocation: Invocation, argv: readonly string[]): Promise<ExitCode> {
-  const { command, flags, host } = invocation
+  const { command, host } = invocation
   const site = isForSite(invocation) ? invocation.site : undefined
-  const subject = subjectOf(command, flags)
-  if (site !== undefined && host === undefined && command.isPerNode && subject === command.subject) {
+  if (site !== undefined && host === undefined && command.isPerNode) {
     const { askForNode } = await import('./site-node.ts')
     return dispatch({ ...invocation, host: await askForNode(invocation, site) }, argv)
   }
-  if (host === undefined || subject === 'agent') return runHere(invocation)
+  if (host === undefined || command.subject === 'agent') return runHere(invocation)
   if (site === undefined) return (await import('./remote.ts')).runRemote(host, invocation, argv)
   const { runOnNode } = await import('./site-node.ts')
   return runOnNode(invocation, site, nodeNameOf(host), argv)

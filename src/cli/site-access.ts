@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import type { SiteSocket } from '../client/connect/site-socket.ts'
 import type { SiteFolder } from '../client/folder/site-folder.ts'
 import { nodeDomain } from '../core/model/node-names.ts'
-import { type Invocation, subjectOf } from './command.ts'
+import { type Invocation } from './command.ts'
 import { passphraseOf } from './operator-key.ts'
 
 // These last for one command line, which `Invocation.line` stands for.
@@ -12,7 +12,7 @@ const passphrases = new WeakMap<object, Map<string, string>>()
 /** The way to the site of this folder, for a command that names no other agent. `--host` may name one of its nodes. */
 export async function siteSocketOf(invocation: Invocation): Promise<SiteSocket | undefined> {
   const { site, host, command, flags } = invocation
-  if (site === undefined || subjectOf(command, flags) !== 'agent' || !isForSite(invocation)) return undefined
+  if (site === undefined || command.subject !== 'agent' || !isForSite(invocation)) return undefined
   return openSiteSocket(invocation, site, host && nodeNameOf(host))
 }
 
@@ -65,7 +65,7 @@ async function createSocket(
 ): Promise<SiteSocket> {
   const { ignoreStreamFaults, SiteSocket } = await import('../client/connect/site-socket.ts')
   const { readOperatorKey } = await import('../client/operator.ts')
-  const path = invocation.flags.text('key') ?? folder.path('operatorKey')
+  const path = invocation.flags.text('operator-key') ?? folder.path('operatorKey')
   process.off('uncaughtException', ignoreStreamFaults).on('uncaughtException', ignoreStreamFaults)
   return new SiteSocket({
     folder,

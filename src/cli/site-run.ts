@@ -3,7 +3,7 @@ import type { SiteFolder } from '../client/folder/site-folder.ts'
 import { syncFolder, type SyncUser } from '../client/folder/sync.ts'
 import { type ExitCode, hasCode, messageOf, MusterError } from '../errors/index.ts'
 import { clientOf, closeClientOf } from './agent-access.ts'
-import { type Invocation, subjectOf } from './command.ts'
+import type { Invocation } from './command.ts'
 import { isAnsweredYes } from './operator-key.ts'
 import { isForSite, sharedPassphraseOf } from './site-access.ts'
 import { inSite } from './site-defaults.ts'
@@ -15,8 +15,8 @@ import { noteChange, updateSite } from './site-updates.ts'
 type Run = (invocation: Invocation) => Promise<ExitCode>
 
 export async function runInSite(typed: Invocation, site: SiteFolder, run: Run): Promise<ExitCode> {
-  const { command, flags } = typed
-  const isAboutAgent = subjectOf(command, flags) === 'agent'
+  const { command } = typed
+  const isAboutAgent = command.subject === 'agent'
   const namesAgent = isAboutAgent && !isForSite({ ...typed, site })
   if (command.opensSite) return run(inSite(typed, site))
   const isOpen = await open(typed, site, namesAgent)
@@ -74,10 +74,8 @@ export async function saveSite(invocation: Invocation, site: SiteFolder): Promis
 }
 
 export function syncUserOf(invocation: Invocation, site: SiteFolder, consent: SyncUser['consent']): SyncUser {
-  const { command, flags } = invocation
-  const typed = command.flags?.['key']?.aliases?.includes('operator-key') ? flags.texts('key') : []
   return {
-    keys: () => [...typed, site.path('operatorKey')],
+    keys: () => [...invocation.flags.texts('operator-key'), site.path('operatorKey')],
     passphrase: (path) => sharedPassphraseOf(invocation, path),
     print: printTo(invocation),
     consent,

@@ -18,7 +18,7 @@ import { printTo, syncUserOf } from './site-run.ts'
 /** `muster site accept`. */
 export async function accept(invocation: Invocation, site: SiteFolder): Promise<void> {
   const { flags, terminal } = invocation
-  const path = flags.text('key') ?? ''
+  const path = flags.text('operator-key') ?? ''
   const isNewKey = site.stored(path) !== site.stored(site.path('operatorKey'))
   if (isNewKey) await readOperatorKey(path)
   const consent = async (text: string): Promise<void> => {
@@ -45,7 +45,7 @@ export async function convert(invocation: Invocation, site: SiteFolder): Promise
   if (site.isShared) return print('This folder is converted already.')
   if (ownConfig(site) === undefined)
     throw usage(`${layout.config} is missing, has errors, or has no token: see \`muster config validate\``)
-  const path = invocation.flags.text('key') ?? ''
+  const path = invocation.flags.text('operator-key') ?? ''
   await readOperatorKey(path)
   const known = ignoredText.split('\n')
   const own = (site.text(layout.ignored) ?? '').split('\n')

@@ -22,7 +22,7 @@ export async function noteChange(
   const client = await clientOf(invocation)
   if (!isTokenOf(site, newToken ?? (await client.token(optionsOf(invocation))))) return false
   const pending = await readPending(site)
-  const key = resolve(invocation.flags.text('key') ?? '')
+  const key = resolve(invocation.flags.text('operator-key') ?? '')
   const signer = key === site.path('operatorKey') ? pending.signer : key
   await writePending(site, { tokens: pending.tokens.concat(newToken ?? []), signer, isOpen: true })
   return true

@@ -117,7 +117,7 @@ const onMachines: ReadonlySet<string> = new Set([
 const instead: Readonly<Partial<Record<keyof RootBlock, string>>> = {
   upgrade: 'use `muster upgrade` and its flags instead',
   config_url: '`muster init --from FILE` fetches it once',
-  reset: 'use `muster reset` and its flags instead',
+  reset: 'use `muster machine reset` and its flags instead',
 }
 
 function checkStageName(name: string, statements: Statements, reader: Reader): void {

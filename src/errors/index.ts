@@ -120,7 +120,7 @@ const catalogue = {
   },
   ERR_STATE_FOREIGN: {
     message: 'The state in {path} belongs to a cluster with a different network token.',
-    hint: 'Restore the previous token, or start over as a new node with `muster reset --level factory --force`. On a machine that does not run a muster image, move {path} aside instead. Nothing was changed.',
+    hint: 'Restore the previous token, or start over as a new node with `muster machine reset --level factory --force`. On a machine that does not run a muster image, move {path} aside instead. Nothing was changed.',
     exitCode: 1,
   },
   ERR_STATE_UNSURE: {
@@ -282,7 +282,7 @@ const catalogue = {
   },
   ERR_OLDER_HALTED: {
     message: 'The upgrade was halted because it failed on {name}: {detail}.',
-    hint: 'Check `muster slots` and `journalctl` on that node. Roll out a fixed image, or skip this node with `--without {name}`.',
+    hint: 'Check `muster machine slots` and `journalctl` on that node. Roll out a fixed image, or skip this node with `--without {name}`.',
     exitCode: 1,
   },
   ERR_OLDER_OFF: {
@@ -611,7 +611,7 @@ const catalogue = {
   },
   ERR_RECOVERY_KEY: {
     message: 'The recovery key is not available: {detail}.',
-    hint: 'Use a backup with `--from FILE`, or the code on the screen of the locked machine with `--code`. `--key` must be an operator key that the machine knew.',
+    hint: 'Use a backup with `--from FILE`, or the code on the screen of the locked machine with `--code`. `--operator-key` must be an operator key that the machine knew.',
     exitCode: 1,
   },
   ERR_IMAGE_CONFIG_SIZE: {
@@ -822,7 +822,7 @@ const catalogue = {
   },
   ERR_IMAGE_SOURCE: {
     message: 'The image at {source} cannot be read: {detail}.',
-    hint: 'Check the path. `--site` takes an image directory or a tar archive. `--source` takes `dir:PATH` for an image directory, `file:PATH` for a tar archive of one, or install media with a `muster` directory. Both take `oci:REGISTRY/REPOSITORY:TAG`.',
+    hint: 'Check the path. `--image` takes an image directory or a tar archive. `--source` takes `dir:PATH` for an image directory, `file:PATH` for a tar archive of one, or install media with a `muster` directory. Both take `oci:REGISTRY/REPOSITORY:TAG`.',
     exitCode: 1,
   },
   ERR_IMAGE_UNSIGNED: {
@@ -833,7 +833,7 @@ const catalogue = {
   ERR_IMAGE_SIGNATURE: {
     message:
       'The image at {source} is not signed with a key that this system trusts, or its manifest was modified.',
-    hint: 'Copy the image again from the build machine. If it was signed with a different key, export the public key there (`openssl pkey -in KEY -pubout -out key.pem`) and pass it with `muster upgrade --key key.pem`. Nothing was changed.',
+    hint: 'Copy the image again from the build machine. If it was signed with a different key, export the public key there (`openssl pkey -in KEY -pubout -out key.pem`) and pass it with `muster upgrade --verify-key key.pem`. Nothing was changed.',
     exitCode: 1,
   },
   ERR_IMAGE_DAMAGED: {
@@ -878,18 +878,18 @@ const catalogue = {
   },
   ERR_IMAGE_NOT_NEWER: {
     message: 'The image is not newer than the installed one: {detail}.',
-    hint: 'Build it with a higher version, or return to the previous image with `muster rollback`. Nothing was changed.',
+    hint: 'Build it with a higher version, or return to the previous image with `muster machine rollback`. Nothing was changed.',
     exitCode: 1,
   },
   ERR_IMAGE_UNPROVEN: {
     message:
       'Only the running image can become the recovery image, and only after it is marked good: {detail}.',
-    hint: 'Upgrade to it first, then wait until `muster slots` shows it as good. Nothing was changed.',
+    hint: 'Upgrade to it first, then wait until `muster machine slots` shows it as good. Nothing was changed.',
     exitCode: 3,
   },
   ERR_SLOT_BUSY: {
     message: 'No slot can be overwritten now: {detail}.',
-    hint: 'Wait until the running image is marked good (`muster slots`), or roll back with `muster rollback`. Nothing was changed.',
+    hint: 'Wait until the running image is marked good (`muster machine slots`), or roll back with `muster machine rollback`. Nothing was changed.',
     exitCode: 3,
   },
   ERR_SLOT_TOO_SMALL: {
@@ -909,12 +909,12 @@ const catalogue = {
   },
   ERR_IMAGES_BUSY: {
     message: 'Another command is changing the images of this machine (process {pid}).',
-    hint: 'Wait for that upgrade or rollback to finish; `muster slots` shows the result. Nothing was changed.',
+    hint: 'Wait for that upgrade or rollback to finish; `muster machine slots` shows the result. Nothing was changed.',
     exitCode: 1,
   },
   ERR_RELEASE_NOT_READY: {
     message: 'This node is not ready to activate the rollout: {detail}.',
-    hint: 'The node retries automatically. `muster slots` shows what is installed. Nothing was changed.',
+    hint: 'The node retries automatically. `muster machine slots` shows what is installed. Nothing was changed.',
     exitCode: 3,
   },
   ERR_NOT_MOUNTED: {
@@ -924,7 +924,7 @@ const catalogue = {
   },
   ERR_ROLLBACK_NONE: {
     message: 'There is no image to roll back to: {detail}.',
-    hint: '`muster slots` shows the installed images and which of them are marked good. Nothing was changed.',
+    hint: '`muster machine slots` shows the installed images and which of them are marked good. Nothing was changed.',
     exitCode: 1,
   },
   ERR_ROLLBACK_LEVEL: {
@@ -940,7 +940,7 @@ const catalogue = {
   },
   ERR_IMAGE_KEYS: {
     message: 'No key for verifying images was found: {detail}.',
-    hint: 'Trusted public keys are the `*.pem` files (Ed25519) in /usr/lib/muster/image-keys. Pass a different one with `--key FILE`.',
+    hint: 'Trusted public keys are the `*.pem` files (Ed25519) in /usr/lib/muster/image-keys. Pass a different one with `--verify-key FILE`.',
     exitCode: 1,
   },
   ERR_VOLUME: {
@@ -1021,7 +1021,7 @@ const catalogue = {
   ERR_RESET_MEMBER: {
     message:
       'This node holds etcd data and has not left the cluster: a {level} reset would delete that data.',
-    hint: 'Start the agent and run `muster leave`, or reset anyway with `--force`: `data` and `factory` keep a backup of the etcd data, `reinstall` keeps nothing.',
+    hint: 'Start the agent and run `muster node leave`, or reset anyway with `--force`: `data` and `factory` keep a backup of the etcd data, `reinstall` keeps nothing.',
     exitCode: 1,
   },
   ERR_RESET_NOT_LEFT: {

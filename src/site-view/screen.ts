@@ -194,7 +194,7 @@ function attentionLines(view: SiteView, width: number): readonly Line[] {
   const done = rollout?.nodes.filter(({ tone }) => tone === 'good').length
   return [
     ...pending.flatMap(({ hostname, fingerprint }) =>
-      item('busy', `Pending: ${fingerprint} (${hostname}) waits for \`muster admit\`.`),
+      item('busy', `Pending: ${fingerprint} (${hostname}) waits for \`muster node admit\`.`),
     ),
     ...(rollout === null || rollout.state === 'done'
       ? []

@@ -128,7 +128,7 @@ describe('people are told', () => {
     expect((await keeperOf({ ...server, spec })).condition).toMatchObject({
       status: 'false',
       reason: 'NotInCertificate',
-      hint: expect.stringContaining(`'k3s.tlsSan=[a,${address}]' --key`),
+      hint: expect.stringContaining(`'k3s.tlsSan=[a,${address}]' --operator-key`),
     })
   })
 })

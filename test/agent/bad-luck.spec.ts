@@ -147,7 +147,7 @@ describe('an agent that cannot start', () => {
         chartered(place, 'f'.repeat(64)),
       )
       expect(stderr).toContain(join(root, 'var/lib/muster'))
-      expect(stderr).toContain('muster reset --level factory')
+      expect(stderr).toContain('muster machine reset --level factory')
       expect(stderr).toContain('(ERR_STATE_FOREIGN)')
       expect(code).toBe(1)
     },

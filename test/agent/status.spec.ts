@@ -27,7 +27,7 @@ describe('a machine that does not vote for a charter', () => {
       4,
       { mode: 'tolerate', expect: 3, tolerate: 1, slack: 0 },
       'operator',
-      'The number is part of the token: create a new one with `muster token new --expect N --key FILE`',
+      'The number is part of the token: create a new one with `muster token new --expect N --operator-key FILE`',
     ],
   ])('because it %s', (_name, count, bootstrap, awaited, hint) => {
     const cluster = new VirtualCluster({ count, bootstrap, bootstrapDelayMs: 60_000 })

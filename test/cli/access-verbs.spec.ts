@@ -73,7 +73,8 @@ function orders(): readonly Statement[] {
     .map((signed) => decodeStrict(signedStatementCodec, Buffer.from(signed, 'hex')).statement)
 }
 
-const sign = (...words: readonly string[]): ReturnType<FakeAgent['run']> => agent.run(...words, '--key', key)
+const sign = (...words: readonly string[]): ReturnType<FakeAgent['run']> =>
+  agent.run(...words, '--operator-key', key)
 
 it('marks the operator key of the site folder', async () => {
   access = { ...access, operators: ['ab'.repeat(32), operatorKey.publicKey] }
@@ -112,7 +113,7 @@ Check that the machine's console shows the same fingerprint, then run \`muster n
 
   it('is let in by fingerprint, hostname or id', async () => {
     for (const name of [print, 'edge7', idOf('edge7'), idOf('nobody-knows')]) {
-      const ran = await sign('admit', name)
+      const ran = await sign('node', 'admit', name)
       if (name.includes('nobody'))
         expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining('unknown node') })
       else expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining(`${name}: admitted\n`) })
@@ -121,12 +122,12 @@ Check that the machine's console shows the same fingerprint, then run \`muster n
   })
 
   it('is not let in if one of the names is wrong, or means two machines', async () => {
-    expect(await sign('admit', 'edge7', 'edge8')).toMatchObject({ code: 2 })
+    expect(await sign('node', 'admit', 'edge7', 'edge8')).toMatchObject({ code: 2 })
     access = {
       ...access,
       guests: [...access.guests, { ...access.guests[0]!, nodeId: idOf('twin'), fingerprint: '1-2' }],
     }
-    expect(await sign('admit', 'edge7')).toMatchObject({
+    expect(await sign('node', 'admit', 'edge7')).toMatchObject({
       code: 2,
       stderr: expect.stringContaining(`is ambiguous: use one of ${print}, ${fingerprint(idOf('twin'))}`),
     })
@@ -140,7 +141,7 @@ describe('a ban', () => {
     ['voucher', 'has the token and possibly a voucher, and can rejoin'],
   ] as const)('says what a thief can still do where admission is %s', async (admission, warning) => {
     access = { ...access, admission }
-    const { code, stderr } = await sign('ban', 'h2')
+    const { code, stderr } = await sign('node', 'ban', 'h2')
     expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('h2: banned\n') })
     expect(stderr).toContain(warning)
     expect(stderr).toContain('Run `muster token rotate`')
@@ -149,7 +150,7 @@ describe('a ban', () => {
 
   it('is enough where the operator lets each machine in', async () => {
     access = { ...access, admission: 'approve' }
-    expect(await sign('ban', 'h2', 'h1')).toMatchObject({ code: 0, stderr: 'h2, h1: banned\n' })
+    expect(await sign('node', 'ban', 'h2', 'h1')).toMatchObject({ code: 0, stderr: 'h2, h1: banned\n' })
   })
 })
 
@@ -228,8 +229,11 @@ describe('the addresses of a banned node', () => {
     expect((await agent.run('access')).stdout).toContain(
       'Blocked addresses: 192.0.2.3 (h3). `muster node unblock',
     )
-    expect(await sign('unblock', 'h2')).toMatchObject({ code: 2 })
-    expect(await sign('unblock', '192.0.2.3')).toMatchObject({ code: 0, stderr: '192.0.2.3: unblocked\n' })
+    expect(await sign('node', 'unblock', 'h2')).toMatchObject({ code: 2 })
+    expect(await sign('node', 'unblock', '192.0.2.3')).toMatchObject({
+      code: 0,
+      stderr: '192.0.2.3: unblocked\n',
+    })
     expect(orders()).toMatchObject([{ kind: 'access', admission: 'voucher', unblocked: [idOf('h3')] }])
   })
 })
@@ -254,7 +258,9 @@ describe('one command after another', () => {
     })
     expect(orders()).toEqual([])
     expect((await sign('voucher', 'new', '--machines', '1')).stderr).toContain('ERR_NOT_TOKEN_KEY')
-    expect((await sign('admit', print)).stderr).toContain('trusts only the key in its token, abababababab')
+    expect((await sign('node', 'admit', print)).stderr).toContain(
+      'trusts only the key in its token, abababababab',
+    )
   })
 
   it.each([
@@ -293,7 +299,7 @@ describe('one command after another', () => {
       '/v1/members': { items },
       '/v1/order': { accepted: true },
     })
-    expect((await sign('ban', 'h2', 'h3')).stderr).toMatch(
+    expect((await sign('node', 'ban', 'h2', 'h3')).stderr).toMatch(
       /has not heard from h3 .* no address to block.*h2, h3: banned/s,
     )
     expect(orders()).toMatchObject([{ addresses: { [idOf('h2')]: ['192.0.2.2'] } }])

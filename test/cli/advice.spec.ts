@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
-import { findCommand, spellingsOf } from '../../src/cli/arguments.ts'
+import { findCommand, flagsOf } from '../../src/cli/arguments.ts'
 import { commands } from '../../src/cli/commands.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
@@ -34,7 +34,10 @@ function flawOf(call: string): string | undefined {
   try {
     const found = findCommand(commands, words)
     if (found === undefined) return undefined
-    const flags = [...spellingsOf(found.command)].flatMap(([name, { short }]) => [`--${name}`, `-${short}`])
+    const flags = Object.entries(flagsOf(found.command)).flatMap(([name, { short }]) => [
+      `--${name}`,
+      `-${short}`,
+    ])
     const end = found.rest.indexOf('--')
     const given = found.rest.slice(0, end < 0 ? undefined : end).filter((word) => /^-./.test(word))
     const unknown = given.find((word) => !flags.includes(word.split('=')[0]!))
@@ -52,16 +55,21 @@ function filesBelow(folder: string, ending: string): readonly string[] {
 
 it.each([
   ['status --watch', undefined],
-  ['get members|plan  what they say', undefined],
+  ['get nodes|plan  what they say', undefined],
   ['repair --plan-only', "'repair' is not a command"],
-  ['reset --forget', 'has no --forget'],
+  ['machine reset --forget', 'has no --forget'],
 ])('a call `%s` is judged rightly', (call, flaw) => {
   if (flaw === undefined) expect(flawOf(call)).toBeUndefined()
   else expect(flawOf(call)).toContain(flaw)
 })
 
 it('names only commands and flags that exist', () => {
-  const files = ['README.md', ...filesBelow('docs', '.md'), ...filesBelow('src', '.ts')]
+  const files = [
+    'README.md',
+    ...filesBelow('docs', '.md'),
+    ...filesBelow('src', '.ts'),
+    ...filesBelow('src', '.sh'),
+  ]
   const calls = files.flatMap((file) =>
     callsIn(readFileSync(join(top, file), 'utf8'), file.endsWith('.md')).map((call) => ({ file, call })),
   )

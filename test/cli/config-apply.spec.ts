@@ -44,7 +44,7 @@ const prepare: Installations['prepare'] = async ({ config }, { fetch }) => {
 
 function apply(text: string, ...words: readonly string[]): Promise<Ran> {
   writeFileSync(file, text, { mode: 0o600 })
-  return site.sign('config', 'apply', '--site', file, ...words)
+  return site.sign('config', 'apply', '--file', file, ...words)
 }
 
 it('brings the file to one machine, orders it for all, and keeps the image', async () => {
@@ -160,9 +160,9 @@ it('stays for machines that come later when a roll-out is ended that everybody h
   // Machines without an image do not say what they run.
   const items = [machine('h1', { system: null }), machine('h2', { progress: 'foreign' })]
   site.change({ config, items, state: 'done' })
-  await site.sign('upgrade', 'abort')
+  await site.sign('rollout', 'abort')
   site.change({ applied: 1, config })
-  await site.sign('upgrade', 'abort')
+  await site.sign('rollout', 'abort')
   expect(site.orders.map((order) => order.config)).toEqual([config, null])
 })
 
@@ -232,7 +232,7 @@ describe('before anything is sent or signed', () => {
       code: 1,
       stderr: expect.stringContaining('an older muster runs on h2'),
     })
-    expect(await site.agent.run('config', 'apply', '--site', file)).toMatchObject({ code: 2 })
+    expect(await site.agent.run('config', 'apply', '--file', file)).toMatchObject({ code: 2 })
     expect(await site.agent.run('config', 'apply')).toMatchObject({ code: 2 })
   })
 })

@@ -23,7 +23,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 const init = (...words: readonly string[]): ReturnType<typeof muster> =>
-  muster(['config', 'init', site, '--key', key, ...words])
+  muster(['config', 'init', site, '--operator-key', key, ...words])
 
 it('writes a file that every machine takes, and only its owner reads', async () => {
   const ran = await init('--machines', '5', '--with', 'iso', '--ssh-key', sshKey)
@@ -77,7 +77,7 @@ it('asks at the terminal for what no flag says', async () => {
     },
   })
   const terminal = { stdin, stdout: new PassThrough(), stderr: screen, environment: {} }
-  const words = ['config', 'init', site, '--key', key]
+  const words = ['config', 'init', site, '--operator-key', key]
   expect(await runCommandLine(words, terminal, new AbortController().signal)).toBe(0)
   expect(asked).toContain('How many machines will bootstrap the cluster? [3] ')
   expect(readFileSync(site, 'utf8')).toContain('bootstraps once 4 machines are up')

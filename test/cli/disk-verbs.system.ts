@@ -51,14 +51,14 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     for (const [name, bytes] of Object.entries(image.files)) write(join(path, name), bytes)
     return `dir:${path}`
   }
-  const key = (): readonly string[] => ['--key', join(directory, 'key.pem')]
+  const key = (): readonly string[] => ['--verify-key', join(directory, 'key.pem')]
   const runs = (image: FakeImage, partition: string): string =>
     write(
       join(root, 'run/muster/boot.json'),
       JSON.stringify({ mode: 'installed', imageId: image.manifest.imageId, disk, partition }),
     )
   const slots = async (): Promise<readonly Record<string, unknown>[]> =>
-    JSON.parse((await muster(['slots', '--root', root, '-o', 'json'])).stdout).slots
+    JSON.parse((await muster(['machine', 'slots', '--root', root, '-o', 'json'])).stdout).slots
 
   beforeAll(() => {
     directory = mkdtempSync(join(tmpdir(), 'muster-verbs-'))
@@ -84,8 +84,12 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
       stderr: expect.stringContaining('No key for verifying images'),
     })
     expect((await muster(['upgrade', '--root', root])).code).toBe(2)
-    expect((await muster(['reset', '--root', root])).code).toBe(2)
-    for (const verb of [['slots'], ['rollback'], ['reset', '--level', 'soft']]) {
+    expect((await muster(['machine', 'reset', '--root', root])).code).toBe(2)
+    for (const verb of [
+      ['machine', 'slots'],
+      ['machine', 'rollback'],
+      ['machine', 'reset', '--level', 'soft'],
+    ]) {
       expect(await muster([...verb, '--root', root])).toMatchObject({
         code: 1,
         stderr: expect.stringContaining('muster is not installed'),
@@ -165,7 +169,7 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     const pinned = join(variables, 'LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f')
     write(pinned, Buffer.concat([Buffer.alloc(4), Buffer.from('muster_1*\0', 'utf16le')]))
     expect(await slots()).toMatchObject([{ next: true }, { next: false }, {}])
-    expect((await muster(['slots', '--root', root])).stdout).toContain(
+    expect((await muster(['machine', 'slots', '--root', root])).stdout).toContain(
       'the boot loader always boots muster_1* (LoaderEntryDefault)',
     )
     const again = await muster(['upgrade', '--source', publish(two), '--root', root, '-o', 'json', ...key()])
@@ -187,13 +191,15 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     expect(await restart('false', 'false')).toMatchObject({ code: 0 })
     runs(two, 'muster-b')
     agent.answer({ '/v1/status': { plan: { level: 3 } } })
-    expect(await agent.run('rollback', '--root', root)).toMatchObject({
+    expect(await agent.run('machine', 'rollback', '--root', root)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('ERR_ROLLBACK_LEVEL'),
     })
-    const table = (await muster(['slots', '--root', root, '-o', 'wide'])).stdout
+    const table = (await muster(['machine', 'slots', '--root', root, '-o', 'wide'])).stdout
     expect(table).toMatch(/^b\s+2\s+[0-9a-f]{12}\s+yes\s+-\s+3\s+yes\s+-\s+muster_2\+3\.efi$/m)
-    expect(await agent.run('rollback', '--root', root, '--reason', 'too slow', '--force')).toMatchObject({
+    expect(
+      await agent.run('machine', 'rollback', '--root', root, '--reason', 'too slow', '--force'),
+    ).toMatchObject({
       code: 0,
       stderr: expect.stringContaining('version 1 will start at the next boot'),
     })
@@ -216,8 +222,8 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     const before = readdirSync(join(root, 'efi/EFI/Linux')).toSorted()
     for (const verb of [
       ['upgrade', '--force', '--source', publish(two), ...key()],
-      ['rollback'],
-      ['slots'],
+      ['machine', 'rollback'],
+      ['machine', 'slots'],
     ]) {
       expect(await muster([...verb, '--root', root])).toMatchObject({
         code: 1,
@@ -227,7 +233,7 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
     }
     expect(readdirSync(join(root, 'efi/EFI/Linux')).toSorted()).toEqual(before)
     for (const level of ['data', 'factory']) {
-      expect(await muster(['reset', '--level', level, '--force', '--root', root])).toMatchObject({
+      expect(await muster(['machine', 'reset', '--level', level, '--force', '--root', root])).toMatchObject({
         code: 1,
         stderr: expect.stringContaining('/persist is not mounted'),
       })
@@ -240,21 +246,21 @@ describe.skipIf(missing.length > 0)(`verbs over disks${skipNote(missing.join(', 
 
   it('reset at the next boot, and take it back', async () => {
     const flag = join(root, 'config/reset.json')
-    expect((await muster(['reset', '--level', 'soft', '--root', root])).code).toBe(0)
+    expect((await muster(['machine', 'reset', '--level', 'soft', '--root', root])).code).toBe(0)
     expect(JSON.parse(readFileSync(flag, 'utf8'))).toEqual({ format: 1, level: 'soft', left: false })
-    expect((await muster(['reset', '--cancel', '--root', root])).code).toBe(0)
+    expect((await muster(['machine', 'reset', '--cancel', '--root', root])).code).toBe(0)
     expect(() => readFileSync(flag)).toThrow('ENOENT')
     // No agent to leave with, and etcd's data are here.
     write(join(root, 'persist/var/lib/rancher/k3s/server/db/etcd/member'), 'x')
-    expect(await muster(['reset', '--level', 'factory', '--root', root])).toMatchObject({
+    expect(await muster(['machine', 'reset', '--level', 'factory', '--root', root])).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('holds etcd data'),
     })
     // Before anybody is told that the machine leaves.
-    const reinstall = await muster(['reset', '--level', 'reinstall', '--root', root])
+    const reinstall = await muster(['machine', 'reset', '--level', 'reinstall', '--root', root])
     expect(reinstall).toMatchObject({ code: 1, stderr: expect.stringContaining('No attached install media') })
     expect(reinstall.stderr).not.toContain('did not leave')
-    expect((await muster(['reset', '--level', 'factory', '--force', '--root', root])).code).toBe(0)
+    expect((await muster(['machine', 'reset', '--level', 'factory', '--force', '--root', root])).code).toBe(0)
     expect(JSON.parse(readFileSync(flag, 'utf8'))).toMatchObject({ level: 'factory', left: false })
   })
 })

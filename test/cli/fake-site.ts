@@ -150,6 +150,6 @@ export class FakeSite {
   }
 
   sign(...words: readonly string[]): Promise<Ran> {
-    return this.agent.run(...words, '--key', this.key)
+    return this.agent.run(...words, '--operator-key', this.key)
   }
 }

@@ -1,8 +1,8 @@
-// Proves that the top-level help fits one screen and leads to every command, and that older spellings still work.
+// Proves that the top-level help fits one screen and leads to every command, and that a removed spelling leads to the current one.
 import { expect, it } from 'vitest'
-import { findCommand, parseCommand } from '../../src/cli/arguments.ts'
-import { commands } from '../../src/cli/commands.ts'
-import { placesOf } from '../../src/cli/completion.ts'
+import { findCommand } from '../../src/cli/arguments.ts'
+import { commands, sections } from '../../src/cli/commands.ts'
+import { overview } from '../../src/cli/help.ts'
 import { muster } from './fake-agent.ts'
 
 const lines = (await muster(['--help'])).stdout.trimEnd().split('\n')
@@ -16,7 +16,9 @@ it('the top-level help fits 50 lines of 80 columns', () => {
 })
 
 it('the top-level help lists the first word of every visible command exactly once', () => {
-  const words = new Set(commands.flatMap(({ path, hidden }) => (hidden ? [] : path.slice(0, 1))))
+  const words = new Set(
+    commands.flatMap(({ path, hidden, isUnlisted }) => (hidden || isUnlisted ? [] : path.slice(0, 1))),
+  )
   expect(listed.toSorted()).toEqual([...words].toSorted())
 })
 
@@ -30,44 +32,43 @@ it('commands that only muster calls are hidden, but work', async () => {
   }
 })
 
-it.each([
-  ['get members', 'get nodes'],
-  ...['status', 'pause', 'resume', 'abort'].map((verb) => [`upgrade ${verb}`, `rollout ${verb}`]),
-  ...['admit', 'ban', 'unblock', 'remove', 'leave'].map((verb) => [verb, `node ${verb}`]),
-  ...['slots', 'rollback', 'reset'].map((verb) => [verb, `machine ${verb}`]),
-])('`%s` is an alias of `%s`', (alias, name) => {
-  expect(findCommand(commands, alias.split(' '))?.command.path.join(' ')).toBe(name)
-})
+it.each(['get volumes', 'role list', 'backup', 'config init'])(
+  '`%s` works, but the overview leaves it out',
+  async (name) => {
+    const words = name.split(' ')
+    expect((await muster([...words, '--help'])).stdout).toContain(`Usage: muster ${name} [FLAGS]`)
+    const above = overview(sections, listed.includes(words[0]!) ? words.slice(0, 1) : [])
+    expect(above).not.toContain(findCommand(commands, words)!.command.summary)
+  },
+)
 
-it.each([
-  ['status', '--all', '--site', []],
-  ['config apply', '--file', '--site', ['a']],
-  ['rollout start', '--image', '--site', ['a']],
-  ['rollout start', '--operator-key', '--key', ['a']],
-  ['token new', '--operator-key', '--key', ['a']],
-  ['image build', '--signing-key', '--key', ['a']],
-  ['install', '--verify-key', '--key', ['a']],
-])('`%s` takes, shows and completes %s like %s', async (name, alias, flag, value) => {
-  const { command } = findCommand(commands, name.split(' '))!
-  const { candidates } = placesOf(commands).find(({ words }) => words === name)!
-  for (const spelling of [alias, flag]) {
-    expect(parseCommand(command, [spelling, ...value]).flags.texts(flag.slice(2))).toEqual([
-      value[0] ?? 'true',
-    ])
-    expect(candidates.has(spelling)).toBe(true)
+/** Every command that had `--key`, with the flag that replaces it. */
+const keys = commands.flatMap(({ path, flags = {} }) =>
+  ['operator-key', 'signing-key', 'verify-key']
+    .filter((name) => name in flags)
+    .map((name) => [`${path.join(' ')} --key a`, `--${name}`]),
+)
+
+it('every removed spelling is a usage error that names the current one', async () => {
+  expect(keys.length).toBeGreaterThan(40)
+  for (const [removed = '', current = ''] of [
+    ['get members', 'get nodes'],
+    ...['status', 'pause', 'resume', 'abort'].map((verb) => [`upgrade ${verb}`, `rollout ${verb}`]),
+    ...['admit', 'ban', 'unblock', 'remove', 'leave'].map((verb) => [verb, `node ${verb}`]),
+    ...['slots', 'rollback', 'reset'].map((verb) => [verb, `machine ${verb}`]),
+    ...['--site', '--image'].map((flag) => [`upgrade ${flag} a`, 'rollout start --image']),
+    ['status --site', '--all'],
+    ['config apply --site a', '--file'],
+    ['rollout start --site a', '--image'],
+    ...keys,
+  ]) {
+    const ran = await muster(removed.split(' '), { MUSTER_SOCKET: '/nowhere/agent.sock' })
+    expect(ran, removed).toMatchObject({ code: 2, stdout: '', stderr: expect.stringContaining(current) })
   }
-  expect((await muster([...command.path, '--help'])).stdout).toContain(`${alias}, ${flag}`)
-})
-
-it('every --key and --site has a name that says what it means', () => {
-  const vague = commands.filter(({ flags = {} }) =>
-    [flags['key'], flags['site']].some((flag) => flag !== undefined && flag.aliases === undefined),
-  )
-  expect(vague.map(({ path }) => path.join(' '))).toEqual([])
 })
 
 it.each([
-  ['rollout pause --key a --operator-key b', 2, '--operator-key is given twice'],
+  ['rollout pause --operator-key a --operator-key b', 2, '--operator-key is given twice'],
   ['rollout start', 2, '--image SOURCE'],
   ['backup', 2, 'needs FILE'],
   ['backup create', 3, 'the file is ./create'],

@@ -172,7 +172,7 @@ it('makes the same ISO from a URL and from a registry', async () => {
   await once(server, 'listening')
   const url = `http://me:secret@127.0.0.1:${(server.address() as AddressInfo).port}/a.base`
   const pushed = `oci:${registry.host}/base:1`
-  await muster(['image', 'push', pushed, '--image', base, '--key', at('publisher.key')])
+  await muster(['image', 'push', pushed, '--image', base, '--signing-key', at('publisher.key')])
   for (const source of [pushed, url]) {
     rmSync(at('out/muster.iso'))
     expect(await iso('--base', source)).toMatchObject({ code: 0 })

@@ -77,7 +77,16 @@ describe('a passphrase', () => {
   })
 
   it('comes from files in scripts', async () => {
-    const made = await muster(['token', 'new', '--expect', '3', '--key', key, '--passphrase-file', secret])
+    const made = await muster([
+      'token',
+      'new',
+      '--expect',
+      '3',
+      '--operator-key',
+      key,
+      '--passphrase-file',
+      secret,
+    ])
     expect(made.code).toBe(0)
     expect(readFileSync(key, 'utf8')).toMatch(/^muster-operator-locked1-/)
     const shown = await muster(['key', 'show', key, '-o', 'json'])
@@ -115,7 +124,7 @@ describe('an order', () => {
     spec: defaultSpec,
     ordered: null,
   }
-  const set = ['spec', 'set', 'controlPlane=5', '--key']
+  const set = ['spec', 'set', 'controlPlane=5', '--operator-key']
   const orders = (): number => agent.requests.filter(({ method }) => method === 'POST').length
 
   beforeEach(async () => {
@@ -174,7 +183,7 @@ describe('an order', () => {
       '/v1/members': { items },
       '/v1/order': { accepted: true, reason: '', message: '' },
     })
-    const admission = ['admission', 'approve', '--key', key, '--socket', agent.socket]
+    const admission = ['admission', 'approve', '--operator-key', key, '--socket', agent.socket]
     const shown = await atTerminal(admission, [`${first}\r`])
     expect(shown).toMatch(/^[^:]*Passphrase for [^:]*: \nadmission is approve: [^\n]+\nexit 0$/)
     expect(orders()).toBe(3)
@@ -225,10 +234,16 @@ describe('an order', () => {
       '/v1/order': { accepted: true, reason: '', message: '' },
     })
     const shown = /ababab\S+/.exec((await agent.run('access')).stdout)?.[0]
-    expect(await agent.run('operator', 'remove', 'cdcdcdcd', '--key', key)).toMatchObject({ code: 1 })
-    expect(await agent.run('operator', 'remove', 'cd'.repeat(32), '--key', key)).toMatchObject({ code: 2 })
+    expect(await agent.run('operator', 'remove', 'cdcdcdcd', '--operator-key', key)).toMatchObject({
+      code: 1,
+    })
+    expect(await agent.run('operator', 'remove', 'cd'.repeat(32), '--operator-key', key)).toMatchObject({
+      code: 2,
+    })
     expect(orders()).toBe(0)
-    expect(await agent.run('operator', 'remove', shown!.replace(/\W+$/, ''), '--key', key)).toMatchObject({
+    expect(
+      await agent.run('operator', 'remove', shown!.replace(/\W+$/, ''), '--operator-key', key),
+    ).toMatchObject({
       code: 0,
     })
     const { signed } = JSON.parse(agent.requests.find(({ method }) => method === 'POST')!.body) as {

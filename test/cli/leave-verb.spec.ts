@@ -17,21 +17,22 @@ beforeEach(async () => {
 })
 afterEach(() => agent.close())
 
-it.each([['leave'], ['reset', '--level', 'factory'], ['reset', '--cancel']])(
-  'a time that cannot be read is told before anything is done: %s %s',
-  async (...words) => {
-    agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
-    expect(await agent.run(...words, '--root', agent.directory, '--timeout', '15min')).toMatchObject({
-      code: 2,
-      stderr: expect.stringContaining("--timeout must be a time such as 180, 30s or 3m, not '15min'"),
-    })
-    expect(agent.requests).toEqual([])
-  },
-)
+it.each([
+  ['node', 'leave'],
+  ['machine', 'reset', '--level', 'factory'],
+  ['machine', 'reset', '--cancel'],
+])('a time that cannot be read is told before anything is done: %s %s', async (...words) => {
+  agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
+  expect(await agent.run(...words, '--root', agent.directory, '--timeout', '15min')).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("--timeout must be a time such as 180, 30s or 3m, not '15min'"),
+  })
+  expect(agent.requests).toEqual([])
+})
 
 it('who has left is told so', async () => {
   agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
-  expect(await agent.run('leave')).toEqual({
+  expect(await agent.run('node', 'leave')).toEqual({
     code: 0,
     stdout: '',
     stderr: 'the voters retire this node\nthis node has left the cluster\n',
@@ -42,7 +43,7 @@ it('what the drain waits for is told once, until the machine is leaving', async 
   const draining = { ...accepted, reason: 'Draining', message: 'Draining h4: 1 pod still running.' }
   let asked = 0
   agent.answer({ '/v1/leave': () => (++asked < 3 ? draining : accepted), '/v1/status': departed('true') })
-  expect(await agent.run('leave', '--drain-timeout', '90s')).toMatchObject({
+  expect(await agent.run('node', 'leave', '--drain-timeout', '90s')).toMatchObject({
     code: 0,
     stderr: `${draining.message}\nthe voters retire this node\nthis node has left the cluster\n`,
   })
@@ -52,18 +53,18 @@ it('what the drain waits for is told once, until the machine is leaving', async 
 
 it('who is in a hurry does not drain, and who does not wait leaves the drain to the agent', async () => {
   agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
-  expect(await agent.run('leave', '--no-drain')).toMatchObject({ code: 0 })
+  expect(await agent.run('node', 'leave', '--no-drain')).toMatchObject({ code: 0 })
   expect(agent.requests.find(({ url }) => url === '/v1/leave')).toMatchObject({ body: '{"cancel":false}' })
   agent.answer({ '/v1/leave': { ...accepted, reason: 'Draining', message: 'draining' } })
-  expect(await agent.run('leave', '--no-wait')).toMatchObject({ code: 0, stderr: 'draining\n' })
+  expect(await agent.run('node', 'leave', '--no-wait')).toMatchObject({ code: 0, stderr: 'draining\n' })
 })
 
 it('a machine goes on leaving when the wait is over, or was ended, and that is said', async () => {
   agent.answer({ '/v1/leave': accepted, '/v1/status': departed('false') })
-  const late = await agent.run('leave', '--timeout', '1ms')
+  const late = await agent.run('node', 'leave', '--timeout', '1ms')
   expect(late).toMatchObject({ code: 3, stderr: expect.stringContaining(goesOn) })
   const ended = AbortSignal.timeout(200)
-  const stopped = await muster(['leave'], { MUSTER_SOCKET: agent.socket }, '', ended)
+  const stopped = await muster(['node', 'leave'], { MUSTER_SOCKET: agent.socket }, '', ended)
   expect(stopped).toMatchObject({ code: 1, stderr: expect.stringContaining(goesOn) })
 })
 
@@ -77,7 +78,7 @@ it('names the volumes of this node before it leaves, and still succeeds', async 
     '/v1/status': { ...departed('true'), assignment: { name: 'h4' } },
     '/v1/volumes': { source: 'cluster', items },
   })
-  expect(await agent.run('leave')).toMatchObject({
+  expect(await agent.run('node', 'leave')).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(/^warning: this strands .*: shop\/db on h4\nthe voters/),
   })
@@ -87,7 +88,7 @@ it('waits no longer than --timeout for the volumes', async () => {
   const moving = { ...accepted, reason: 'Draining', message: 'Moving its volumes.', isMoving: true }
   let asked = 0
   agent.answer({ '/v1/leave': () => (++asked < 3 ? moving : accepted), '/v1/status': departed('true') })
-  expect(await agent.run('leave', '--timeout', '1ms')).toMatchObject({
+  expect(await agent.run('node', 'leave', '--timeout', '1ms')).toMatchObject({
     code: 3,
     stderr: expect.stringContaining(goesOn),
   })

@@ -53,7 +53,7 @@ function ordered(): object {
 describe('leave', () => {
   it('says goodbye and waits until the node is out', async () => {
     agent.answer({ '/v1/leave': accepted, '/v1/status': departed('true') })
-    expect(await agent.run('leave')).toEqual({
+    expect(await agent.run('node', 'leave')).toEqual({
       code: 0,
       stdout: '',
       stderr: 'it is done\nthis node has left the cluster\n',
@@ -68,7 +68,7 @@ describe('leave', () => {
 
   it('gives up with exit code 3 and says what is awaited', async () => {
     agent.answer({ '/v1/leave': accepted, '/v1/status': departed('false') })
-    expect(await agent.run('leave', '--timeout', '1ms')).toMatchObject({
+    expect(await agent.run('node', 'leave', '--timeout', '1ms')).toMatchObject({
       code: 3,
       stderr: expect.stringContaining('still waiting for machines 2/3'),
     })
@@ -82,9 +82,12 @@ describe('leave', () => {
       exitCode: 1,
     }
     agent.answer({ '/v1/leave': { status: 409, body } })
-    expect(await agent.run('leave')).toMatchObject({ code: 1, stderr: expect.stringContaining('no spare') })
+    expect(await agent.run('node', 'leave')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('no spare'),
+    })
     agent.answer({ '/v1/leave': accepted })
-    expect(await agent.run('leave', '--cancel')).toMatchObject({ code: 0, stderr: 'it is done\n' })
+    expect(await agent.run('node', 'leave', '--cancel')).toMatchObject({ code: 0, stderr: 'it is done\n' })
     expect(agent.requests.at(-1)?.body).toBe('{"cancel":true}')
   })
 })
@@ -92,7 +95,7 @@ describe('leave', () => {
 describe('identity keep', () => {
   it('signs an order for this start of this machine alone', async () => {
     agent.answer({ '/v1/identity': identity, '/v1/order': accepted })
-    expect(await agent.run('identity', 'keep', '--key', key)).toMatchObject({
+    expect(await agent.run('identity', 'keep', '--operator-key', key)).toMatchObject({
       code: 0,
       stderr: 'it is done\n',
     })
@@ -112,7 +115,7 @@ describe('identity keep', () => {
 
   it('does nothing where nothing is in doubt', async () => {
     agent.answer({ '/v1/identity': { ...identity, quarantine: null } })
-    expect(await agent.run('identity', 'keep', '--key', key)).toMatchObject({
+    expect(await agent.run('identity', 'keep', '--operator-key', key)).toMatchObject({
       code: 0,
       stderr: 'this node is not quarantined\n',
     })
@@ -136,7 +139,7 @@ describe('remove', () => {
       '/v1/status': { conditions: [] },
       '/v1/volumes': { source: 'cache', items },
     })
-    expect(await agent.run('remove', silent, '--key', key)).toMatchObject({
+    expect(await agent.run('node', 'remove', silent, '--operator-key', key)).toMatchObject({
       code: 0,
       stderr: expect.stringMatching(/^warning: this strands .*: shop\/db on edge-3 \(as of/),
     })
@@ -151,7 +154,7 @@ describe('remove', () => {
         '/v1/order': accepted,
         '/v1/status': { conditions: [] },
       })
-      expect(await agent.run('remove', text, '--key', key)).toMatchObject({
+      expect(await agent.run('node', 'remove', text, '--operator-key', key)).toMatchObject({
         code: 0,
         stdout: '',
         stderr: expect.stringMatching(
@@ -178,15 +181,15 @@ describe('remove', () => {
       '/v1/order': accepted,
       '/v1/status': { conditions: [lost] },
     })
-    const { code, stderr } = await agent.run('remove', 'edge-3', '--key', key)
+    const { code, stderr } = await agent.run('node', 'remove', 'edge-3', '--operator-key', key)
     expect(code).toBe(3)
     expect(stderr).toMatch(/Pending: .* Only 1 of 3\.\nRecover\.\n$/)
     expect(stderr).not.toContain('retire')
   })
 
   it.each([
-    [['remove', 'edge-9', '--key', 'k'], 'unknown node edge-9'],
-    [['remove', 'edge-3'], '--operator-key FILE'],
+    [['node', 'remove', 'edge-9', '--operator-key', 'k'], 'unknown node edge-9'],
+    [['node', 'remove', 'edge-3'], '--operator-key FILE'],
   ])('%j orders nothing', async (words, message) => {
     agent.answer({ '/v1/spec': spec, '/v1/members': members })
     expect(await agent.run(...words)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) })
@@ -200,7 +203,7 @@ describe('start --without', () => {
 
   it.each(['h4', silent, silent.slice(-8)])('finds %s and signs an order that names it', async (text) => {
     agent.answer({ '/v1/spec': spec, '/v1/members': members, '/v1/order': accepted })
-    expect(await agent.run('start', '--without', text, '--key', key)).toMatchObject({ code: 0 })
+    expect(await agent.run('start', '--without', text, '--operator-key', key)).toMatchObject({ code: 0 })
     expect(ordered()).toMatchObject({ kind: 'without', networkId: spec.networkId, without: [silent] })
   })
 
@@ -216,7 +219,7 @@ describe('start --without', () => {
 
   it.each([
     [['start'], 'name the missing nodes'],
-    [['start', '--without', 'h5', '--key', 'k'], 'unknown node h5'],
+    [['start', '--without', 'h5', '--operator-key', 'k'], 'unknown node h5'],
     [['start', '--without', 'h4'], '--operator-key FILE'],
   ])('%j orders nothing', async (words, message) => {
     agent.answer({ '/v1/spec': spec, '/v1/members': members })

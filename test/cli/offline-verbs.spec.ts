@@ -41,7 +41,7 @@ describe('token', () => {
       '5',
       '--peer',
       '192.0.2.1',
-      '--key',
+      '--operator-key',
       key,
     ])
     expect(made.code).toBe(0)
@@ -79,7 +79,7 @@ describe('token', () => {
   it('new never replaces a key, and says what to do', async () => {
     const key = join(directory, 'operator.key')
     writeFileSync(key, 'precious')
-    expect(await muster(['token', 'new', '--key', key])).toMatchObject({
+    expect(await muster(['token', 'new', '--operator-key', key])).toMatchObject({
       code: 2,
       stdout: '',
       stderr: expect.stringContaining(
@@ -87,7 +87,7 @@ describe('token', () => {
       ),
     })
     expect(readFileSync(key, 'utf8')).toBe('precious')
-    expect(await muster(['token', 'new', '--key', '/nowhere/key'])).toMatchObject({
+    expect(await muster(['token', 'new', '--operator-key', '/nowhere/key'])).toMatchObject({
       code: 2,
       stdout: '',
       stderr: expect.stringContaining('/nowhere/key cannot be written (ENOENT): check its directory'),
@@ -98,7 +98,7 @@ describe('token', () => {
     const key = join(directory, 'operator.key')
     const main = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
     const full = openSync('/dev/full', 'w')
-    const made = spawnSync(process.execPath, [main, 'token', 'new', '--key', key], {
+    const made = spawnSync(process.execPath, [main, 'token', 'new', '--operator-key', key], {
       stdio: ['ignore', full, 'pipe'],
       encoding: 'utf8',
     })
@@ -118,7 +118,7 @@ describe('token', () => {
     'with addresses %s is not made, or with a warning, and refused where another program made it',
     async (addresses, reason) => {
       const key = join(directory, 'k')
-      const made = await muster(['token', 'new', '--addresses', addresses, '--key', key])
+      const made = await muster(['token', 'new', '--addresses', addresses, '--operator-key', key])
       // The pods' network may be another by the configuration.
       const isOverlap = reason.startsWith('overlaps')
       expect(made).toMatchObject({ code: isOverlap ? 0 : 2, stderr: expect.stringContaining(reason) })
@@ -144,7 +144,7 @@ describe('token', () => {
   })
 
   it('inspect tells a typing error from a cut', async () => {
-    const { stdout } = await muster(['token', 'new', '--key', join(directory, 'k')])
+    const { stdout } = await muster(['token', 'new', '--operator-key', join(directory, 'k')])
     const token = stdout.trim()
     const typo = token.slice(0, 60) + (token[60] === 'a' ? 'b' : 'a') + token.slice(61)
     expect(await muster(['token', 'inspect', typo])).toMatchObject({
@@ -180,8 +180,8 @@ describe('config', () => {
   it('token new --short makes a token that fits into two lines, and means the same', async () => {
     const flags = ['--expect', '3', '--name', 'site-7']
     const key = join(directory, 'k')
-    const short = (await muster(['token', 'new', ...flags, '--short', '--key', key])).stdout.trim()
-    const usual = (await muster(['token', 'new', ...flags, '--key', `${key}2`])).stdout.trim()
+    const short = (await muster(['token', 'new', ...flags, '--short', '--operator-key', key])).stdout.trim()
+    const usual = (await muster(['token', 'new', ...flags, '--operator-key', `${key}2`])).stdout.trim()
     expect(short).toMatch(/^muster2-[\w-]+$/)
     expect(short.length).toBeLessThanOrEqual(160)
     expect(usual).toMatch(/^muster1-/)
@@ -190,7 +190,7 @@ describe('config', () => {
   })
 
   it('validate reads the token, and refuses what contradicts it', async () => {
-    const flags = ['--expect', '3', '--key', join(directory, 'k')]
+    const flags = ['--expect', '3', '--operator-key', join(directory, 'k')]
     const token = (await muster(['token', 'new', ...flags])).stdout.trim()
     const path = join(directory, 'token.yaml')
     const validate = async (text: string, rest = ''): Promise<string> => {
@@ -208,7 +208,9 @@ describe('config', () => {
 
   it('validate compares with the token what is said, though it is the default, at the key that says it', async () => {
     const flags = ['--expect', '4', '--control-plane', '5', '--addresses', '10.9.0.0/16']
-    const token = (await muster(['token', 'new', ...flags, '--key', join(directory, 'k')])).stdout.trim()
+    const token = (
+      await muster(['token', 'new', ...flags, '--operator-key', join(directory, 'k')])
+    ).stdout.trim()
     const path = join(directory, 'token.yaml')
     const errorsOf = async (text: string): Promise<readonly string[]> => {
       writeFileSync(path, text)
@@ -246,7 +248,7 @@ describe('config', () => {
     chmodSync(join(root, 'etc/muster/token'), 0o600)
     expect(await said()).toBe('')
     const token = join(directory, 'site.token')
-    const made = await muster(['token', 'new', '--expect', '3', '--key', join(directory, 'k')])
+    const made = await muster(['token', 'new', '--expect', '3', '--operator-key', join(directory, 'k')])
     writeFileSync(token, made.stdout)
     chmodSync(token, 0o644)
     const voucher = [
@@ -254,7 +256,7 @@ describe('config', () => {
       'new',
       '--machines',
       '3',
-      '--key',
+      '--operator-key',
       join(directory, 'k'),
       '--token-file',
       token,
@@ -373,7 +375,7 @@ describe('config', () => {
   )
 
   it('show hides the token and says where each key comes from', async () => {
-    const { stdout: token } = await muster(['token', 'new', '--key', join(directory, 'k')])
+    const { stdout: token } = await muster(['token', 'new', '--operator-key', join(directory, 'k')])
     const first = join(directory, 'a.yaml')
     const second = join(directory, 'b.yaml')
     writeFileSync(first, `#cloud-config\nmuster:\n  token: ${token}  control_plane: 3\n`)
@@ -390,7 +392,14 @@ describe('config', () => {
   })
 
   it('show names the token for what it decides', async () => {
-    const { stdout: token } = await muster(['token', 'new', '--expect', '3', '--key', join(directory, 'k3')])
+    const { stdout: token } = await muster([
+      'token',
+      'new',
+      '--expect',
+      '3',
+      '--operator-key',
+      join(directory, 'k3'),
+    ])
     const file = join(directory, 'c.yaml')
     writeFileSync(file, `muster:\n  token: ${token}  bootstrap:\n    expect: 5\n`)
     const origins = (await muster(['config', 'show', '--origin', file])).stdout
@@ -420,7 +429,13 @@ stages: {boot: [{files: [{path: /b, content: topsecret}], environment: {B: topse
 
   it('show has what the token says, as the agent has', async () => {
     const wishes = ['--addresses', '10.200.0.0/16', '--control-plane', '5', '--expect', '7']
-    const { stdout: token } = await muster(['token', 'new', ...wishes, '--key', join(directory, 'k')])
+    const { stdout: token } = await muster([
+      'token',
+      'new',
+      ...wishes,
+      '--operator-key',
+      join(directory, 'k'),
+    ])
     const path = join(directory, 'site.yaml')
     writeFileSync(join(directory, 'token'), token)
     for (const said of [`token: ${token}`, 'token_file: /token']) {

@@ -22,7 +22,14 @@ function validate(yaml: string, ...others: readonly string[]): ReturnType<typeof
 
 beforeAll(async () => {
   const answers = ['--machines', '5', '--with', 'iso', '--ssh-key', 'github:NAME']
-  const { code, stderr } = await muster(['config', 'init', site, ...answers, '--key', join(directory, 'key')])
+  const { code, stderr } = await muster([
+    'config',
+    'init',
+    site,
+    ...answers,
+    '--operator-key',
+    join(directory, 'key'),
+  ])
   if (code !== 0) throw new Error(stderr)
 })
 afterAll(() => rmSync(directory, { recursive: true }))

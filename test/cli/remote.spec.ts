@@ -108,7 +108,7 @@ describe('a command about an agent', () => {
       }),
       '/v1/order': { accepted: true, reason: '', message: '' },
     })
-    const words = ['--host', 'admin@far', 'spec', 'set', 'controlPlane=5', '--key', key]
+    const words = ['--host', 'admin@far', 'spec', 'set', 'controlPlane=5', '--operator-key', key]
     expect(await agent.run(...words, '--socket', agent.socket)).toMatchObject({
       code: 0,
       stderr: 'applied in plan generation 4\n',
@@ -230,7 +230,7 @@ describe('a command about a machine', () => {
 
   it('runs there as a whole, with its output and its exit code', () => {
     program(there, 'muster', `printf '%s|' "$@"; echo; echo trouble >&2; exit 3`)
-    const words = ['rollback', '--reason', "it's `bad`\n$HOME", '--no-drain']
+    const words = ['machine', 'rollback', '--reason', "it's `bad`\n$HOME", '--no-drain']
     const ran = spawnSync(process.execPath, [main, ...words], { env: environment(), encoding: 'utf8' })
     expect(ran).toMatchObject({ status: 3, stderr: 'trouble\n' })
     expect(ran.stdout).toBe(`Welcome\n${words.join('|')}|\n`)
@@ -250,10 +250,4 @@ describe('a command about a machine', () => {
     await sleep(200)
     expect(existsSync(`/proc/${readFileSync(mark, 'utf8').trim()}`)).toBe(false)
   })
-})
-
-it('a remote machine gets the name of a command that every release knows', async () => {
-  program(there, 'muster', `echo "$@" >${agent.directory}/words`)
-  await muster(['--host', 'far', 'machine', 'slots', '-o', 'json'])
-  expect(readFileSync(join(agent.directory, 'words'), 'utf8')).toBe('slots -o json\n')
 })

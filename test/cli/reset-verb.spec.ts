@@ -1,4 +1,4 @@
-// Proves when `muster reset` requests the reset of a machine in a cluster: after a certified goodbye, or by force. If
+// Proves when `muster machine reset` requests the reset of a machine in a cluster: after a certified goodbye, or by force. If
 // there is no reset, it takes the goodbye back.
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -37,7 +37,13 @@ const ordered = (): unknown => {
   const path = join(machine.root, 'config/reset.json')
   return existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as unknown) : undefined
 }
-const words = (...more: readonly string[]): readonly string[] => ['reset', '--root', machine.root, ...more]
+const words = (...more: readonly string[]): readonly string[] => [
+  'machine',
+  'reset',
+  '--root',
+  machine.root,
+  ...more,
+]
 
 describe('a worker', () => {
   it('is made another machine after it has left', async () => {
@@ -102,7 +108,9 @@ describe('a worker', () => {
     expect(await muster(words('--level', 'factory', '--force'), alone)).toMatchObject({ code: 0 })
     expect(ordered()).toMatchObject({ level: 'factory', left: false })
     const fresh = new DirectoryMachine()
-    expect(await muster(['reset', '--level', 'factory', '--root', fresh.root], alone)).toMatchObject({
+    expect(
+      await muster(['machine', 'reset', '--level', 'factory', '--root', fresh.root], alone),
+    ).toMatchObject({
       code: 0,
     })
     fresh.remove()

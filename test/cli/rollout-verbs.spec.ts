@@ -137,7 +137,7 @@ describe('an order', () => {
   it('needs something that is rolled out, a name of the cluster, and the key', async () => {
     const other = join(site.agent.directory, 'other.key')
     writeFileSync(other, newNetwork({ name: 'other' }).operatorKey.privateKeyText)
-    expect(await site.agent.run('rollout', 'abort', '--key', other)).toMatchObject({
+    expect(await site.agent.run('rollout', 'abort', '--operator-key', other)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('is not an operator key of this cluster'),
     })

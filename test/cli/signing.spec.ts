@@ -88,7 +88,7 @@ async function run(words: string, typed?: string) {
   agent.requests.length = 0
   const [stdout, stderr] = [new PassThrough(), new PassThrough()]
   const stdin = Object.assign(Readable.from([typed ?? '']), { isTTY: typed !== undefined })
-  const argv = ['--host', 'admin@far', ...words.split(' '), '--socket', agent.socket, '--key', key]
+  const argv = ['--host', 'admin@far', ...words.split(' '), '--socket', agent.socket, '--operator-key', key]
   const code = await runCommandLine(
     argv,
     { stdin, stdout, stderr, environment: {} },
@@ -107,7 +107,7 @@ async function run(words: string, typed?: string) {
 describe.each([
   ['token rotate', reported.access, foreign],
   ['spec set controlPlane=5', reported.spec, 'not-typed=1'],
-  ['upgrade resume', reported.rollout, String.raw`echo \u{202e}not-typed`],
+  ['rollout resume', reported.rollout, String.raw`echo \u{202e}not-typed`],
 ])('%s', (words, settings, untyped) => {
   it('is bound to the settings that the node reported', async () => {
     says = { level: 3 }
@@ -155,7 +155,7 @@ it('a request builds on a pending one only if this key signed that', async () =>
 it('a setting with a question mark is shown, because no request can be bound to it', async () => {
   says = { level: 3, pace: { ...pace, check: 'ls /not-typed?' } }
   const shown = expect.stringContaining('ls /not-typed?')
-  expect(await run('upgrade resume', '\n')).toMatchObject({ code: 1, signed: [], shown })
+  expect(await run('rollout resume', '\n')).toMatchObject({ code: 1, signed: [], shown })
 })
 
 it('a node that reports the defaults, or the highest serial, gets no signature unseen', async () => {
@@ -174,14 +174,14 @@ it('the new token names an operator key of the cluster, whatever token the node 
 
 describe('a node is admitted', () => {
   it('by the fingerprint that this computer computes', async () => {
-    expect(await run(`admit ${fingerprint(virtualId(1))}`)).toMatchObject({ code: 2, signed: [] })
-    expect((await run(`admit ${fingerprint(virtualId(2))}`, '')).signed).toMatchObject([
+    expect(await run(`node admit ${fingerprint(virtualId(1))}`)).toMatchObject({ code: 2, signed: [] })
+    expect((await run(`node admit ${fingerprint(virtualId(2))}`, '')).signed).toMatchObject([
       { subject: virtualId(2) },
     ])
   })
 
   it.each([
-    ['admit new', 2],
+    ['node admit new', 2],
     ['admission approve', 3],
   ])('by `%s` only after its fingerprint was shown', async (words, index) => {
     const shown = expect.stringContaining(fingerprint(virtualId(index)))

@@ -54,7 +54,7 @@ describe('spec', () => {
 
   it('set says which plan has the change, and is made again if another one came first', async () => {
     const order = { accepted: true, reason: 'HandedToVoters', message: 'sent' }
-    const words = ['spec', 'set', 'controlPlane=5', '--key', key]
+    const words = ['spec', 'set', 'controlPlane=5', '--operator-key', key]
     agent.answer({ '/v1/spec': afterOrders(5), '/v1/order': order })
     expect(await agent.run(...words)).toMatchObject({ code: 0, stderr: 'applied in plan generation 5\n' })
     agent.requests.length = 0
@@ -69,7 +69,7 @@ describe('spec', () => {
       '/v1/spec': () => (isOrdered() ? { ...present, generation: 5, operatorSerial: 8, spec } : present),
       '/v1/order': { accepted: true, reason: '', message: '' },
     })
-    const ran = await agent.run('spec', 'set', 'k3s.disable=[traefik]', '--key', key)
+    const ran = await agent.run('spec', 'set', 'k3s.disable=[traefik]', '--operator-key', key)
     expect(ran).toMatchObject({ code: 0, stderr: 'applied in plan generation 5\n' })
     expect(agent.requests.filter(({ method }) => method === 'POST')).toHaveLength(1)
   })
@@ -81,7 +81,7 @@ describe('spec', () => {
       (await agent.run('spec', 'show')).stdout.replace('controlPlane: 3', 'controlPlane: 5'),
     )
     agent.answer({ '/v1/spec': afterOrders(1), '/v1/order': { accepted: true, reason: '', message: '' } })
-    expect(await agent.run('spec', 'apply', path, '--key', key)).toMatchObject({
+    expect(await agent.run('spec', 'apply', path, '--operator-key', key)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('conflicts with a concurrent change'),
     })
@@ -104,7 +104,14 @@ describe('spec', () => {
   })
 
   it('set signs exactly one order, with the next serial, that the operator key verifies', async () => {
-    const ran = await agent.run('spec', 'set', 'controlPlane=5', 'k3s.disable=[traefik]', '--key', key)
+    const ran = await agent.run(
+      'spec',
+      'set',
+      'controlPlane=5',
+      'k3s.disable=[traefik]',
+      '--operator-key',
+      key,
+    )
     expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining('`muster wait plan=5`') })
     const order = agent.requests.filter(({ method }) => method === 'POST')
     expect(order).toHaveLength(1)
@@ -247,7 +254,7 @@ describe('spec', () => {
         ],
       }),
     })
-    const ran = await agent.run('spec', 'set', 'k3s.disable=[traefik]', '--key', key)
+    const ran = await agent.run('spec', 'set', 'k3s.disable=[traefik]', '--operator-key', key)
     expect(ran.stderr).toContain('only when the voters regain quorum. Only 1 of 3.')
     expect(ran.stderr).not.toContain('muster wait')
     const { signed } = JSON.parse(agent.requests.find(({ method }) => method === 'POST')!.body) as {
@@ -277,7 +284,7 @@ describe('spec', () => {
     agent.answer({ '/v1/spec': { ...present, operatorKey: 'none' } })
     for (const words of [
       ['spec', 'set', 'controlPlane=5'],
-      ['remove', 'h3'],
+      ['node', 'remove', 'h3'],
     ])
       expect(await agent.run(...words)).toMatchObject({
         code: 1,
@@ -289,12 +296,12 @@ describe('spec', () => {
 
   it('refuses the key of another operator, and passes on a refusal of the voters', async () => {
     writeFileSync(key, newNetwork({ name: 'other' }).operatorKey.privateKeyText)
-    expect(await agent.run('spec', 'set', 'controlPlane=5', '--key', key)).toMatchObject({
+    expect(await agent.run('spec', 'set', 'controlPlane=5', '--operator-key', key)).toMatchObject({
       stderr: expect.stringContaining('is not an operator key of this cluster'),
     })
     writeFileSync(key, network.operatorKey.privateKeyText)
     agent.answer({ '/v1/spec': present, '/v1/order': { status: 409, body: refusal } })
-    expect(await agent.run('spec', 'set', 'controlPlane=5', '--key', key)).toMatchObject({
+    expect(await agent.run('spec', 'set', 'controlPlane=5', '--operator-key', key)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('The request is refused.'),
     })

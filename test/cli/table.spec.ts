@@ -73,7 +73,8 @@ describe('the table', () => {
       const help = commandHelp(command)
       for (const flag of Object.keys(flagsOf(command))) expect(help).toContain(`--${flag}`)
       expect(Math.max(...help.split('\n').map((line) => line.length))).toBeLessThanOrEqual(120)
-      expect(overview(sections, command.path.slice(0, 1)).includes(`  ${name}`)).toBe(!command.hidden)
+      if (!command.isUnlisted)
+        expect(overview(sections, command.path.slice(0, 1)).includes(`  ${name}`)).toBe(!command.hidden)
     },
   )
 })
@@ -97,7 +98,7 @@ describe('calling it wrongly', () => {
   it.each([
     [['statsu'], "'statsu' is not a command; did you mean 'status'?"],
     [['nodes'], "'nodes' is not a command: `muster get nodes` lists the nodes"],
-    [['get', 'membrs'], "'get membrs' is not a command; did you mean 'get members'?"],
+    [['get', 'peres'], "'get peres' is not a command; did you mean 'get peers'?"],
     [['lab', 'upp'], "'lab upp' is not a command; did you mean 'lab up'?"],
     [
       ['get', 'services'],
@@ -118,13 +119,16 @@ describe('calling it wrongly', () => {
     [['--watch', 'status'], '--watch must come after a command'],
     [['-o', 'json', 'status'], '-o must come after a command'],
     [['get', '-o', 'json', 'nodes'], '-o must come after a command'],
-    [['rollout', '--key', 'operator.key'], '--key must come after a command'],
+    [['rollout', '--operator-key', 'operator.key'], '--operator-key must come after a command'],
     [['status', '--host'], '--host needs a value (ADDRESS)'],
     [['--host', 'h1', 'status', '--host=h2'], '--host is given twice'],
     [['--host', '-oProxyCommand=id', 'status'], '--host must be an address such as admin@192.0.2.7'],
     [['--host', 'h1', 'token', 'new'], '`muster token new` is about this computer or its files: leave out'],
     [['--host', 'h1', 'validate', 'a.yaml'], '`muster config validate a.yaml` is about this computer'],
-    [['--host', 'h1', 'upgrade', '--key', 'a.pem'], '`muster upgrade` runs on h1, and --key names a file of'],
+    [
+      ['--host', 'h1', 'upgrade', '--verify-key', 'a.pem'],
+      '`muster upgrade` runs on h1, and --verify-key names a file of',
+    ],
     [['spec', 'show'], undefined],
   ])('%j', async (words, message) => {
     const { code, stdout, stderr } = await muster(words, { MUSTER_SOCKET: '/nowhere/agent.sock' })

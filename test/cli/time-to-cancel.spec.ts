@@ -44,7 +44,7 @@ it('install', async () => {
   const image = [
     '--source',
     `dir:${writeImage(root, fakeImage({ version: '1' }))}`,
-    '--key',
+    '--verify-key',
     fileWith('image.pem', imageKeyPem),
   ]
   expect(await cancel('install', '--wipe', '--device', disk, '--root', root, ...image)).toContain(

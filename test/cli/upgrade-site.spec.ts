@@ -1,4 +1,4 @@
-// Proves `muster upgrade --site`: what is refused before anything is sent or signed, that only chunks travel that the
+// Proves `muster rollout start --image`: what is refused before anything is sent or signed, that only chunks travel that the
 // first machine lacks, and what an operator sees who is not alone.
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -53,7 +53,7 @@ const takeAll: Installations['prepare'] = async (releases, { fetch, onProgress }
   onProgress(1)
 }
 
-const upgrade = (...words: readonly string[]) => site.sign('upgrade', '--site', source, ...words)
+const upgrade = (...words: readonly string[]) => site.sign('rollout', 'start', '--image', source, ...words)
 
 it('brings an image to one machine, orders it for all, and waits until they have it', async () => {
   const words = ['--max-unavailable', '2', '--check', 'true', '--without', 'h5', '-o', 'json']
@@ -136,7 +136,7 @@ it('pulls an image itself for a node with an older muster, which cannot follow a
   await using registry = await MockRegistry.start()
   const destination = `oci:${registry.host}/os:stable`
   await pushImage({ root: site.agent.directory, source: `dir:${source}`, destination, key: privateKey })
-  const followed = await site.sign('upgrade', '--site', destination, '--follow')
+  const followed = await site.sign('rollout', 'start', '--image', destination, '--follow')
   expect(followed.stderr).toContain('ERR_CHANNEL_LEVEL')
   const { onRequest } = site.agent
   const noRoute = JSON.stringify(errorBody('ERR_USAGE', 'the agent has no such route', 2))
@@ -144,7 +144,7 @@ it('pulls an image itself for a node with an older muster, which cannot follow a
     request.url!.startsWith('/v1/registry-image')
       ? Boolean(response.writeHead(400).end(noRoute))
       : onRequest(request, response)
-  expect(await site.sign('upgrade', '--site', destination)).toMatchObject({ code: 0 })
+  expect(await site.sign('rollout', 'start', '--image', destination)).toMatchObject({ code: 0 })
   expect(site.orders).toMatchObject([{ image: { id: image.manifest.imageId } }])
   expect(site.orders[0]).not.toHaveProperty('channel')
 })
@@ -167,7 +167,7 @@ it('keeps a channel in a pause, and ends it with another image', async () => {
 })
 
 it('shows what it would do, without a key', async () => {
-  const { code, stdout } = await site.agent.run('upgrade', '--site', `dir:${source}`, '--dry-run')
+  const { code, stdout } = await site.agent.run('rollout', 'start', '--image', `dir:${source}`, '--dry-run')
   expect({ code, stdout }).toEqual({
     code: 0,
     stdout: expect.stringContaining('one worker at a time.\n\nNODE'),
@@ -215,22 +215,12 @@ describe('an order is refused before anything is sent:', () => {
   it('a wrong key', async () => {
     const key = join(site.agent.directory, 'other.key')
     writeFileSync(key, newNetwork({ name: 'other' }).operatorKey.privateKeyText)
-    const ran = await site.agent.run('upgrade', '--site', source, '--key', key)
+    const ran = await site.agent.run('rollout', 'start', '--image', source, '--operator-key', key)
     expect(ran).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('not an operator key of this cluster'),
     })
     expect(site.agent.requests.filter(({ method }) => method === 'POST')).toEqual([])
-  })
-})
-
-it.each([
-  [['--site', 'image', '--reboot'], '--reboot applies to a single machine and cannot be used with --site'],
-  [['--source', 'dir:image', '--dry-run'], '--dry-run needs --site SOURCE'],
-])('%j mixes what is for one machine and for all', async (words, message) => {
-  expect(await site.sign('upgrade', ...words)).toMatchObject({
-    code: 2,
-    stderr: expect.stringContaining(message),
   })
 })
 
@@ -285,7 +275,7 @@ describe('somebody else', () => {
 it('goes on after ^C, and says so', async () => {
   site.onOrder = ({ serial }) => ({ applied: serial, state: 'going', message: 'h2 is next.' })
   const stop = new AbortController()
-  const words = ['upgrade', '--site', source, '--key', site.key]
+  const words = ['rollout', 'start', '--image', source, '--operator-key', site.key]
   const ran = muster(words, { MUSTER_SOCKET: site.agent.socket }, '', stop.signal)
   await vi.waitFor(() => expect(site.orders).toHaveLength(1), 10_000)
   stop.abort('SIGINT')
@@ -296,7 +286,7 @@ it('goes on after ^C, and says so', async () => {
 })
 
 describe('with an image for each architecture', () => {
-  const arm64 = (version = '0.3.0'): string[] => ['--site', publish({ version, architecture: 'aarch64' })]
+  const arm64 = (version = '0.3.0'): string[] => ['--image', publish({ version, architecture: 'aarch64' })]
   const mix = (change: Partial<RolloutItem> = {}): void => {
     site.installations = {
       prepare: async (releases, { fetch }) => void (await fetch(releases.image!.pieces)),
@@ -340,7 +330,7 @@ describe('with an image for each architecture', () => {
   it.each<[string, () => string[], Partial<RolloutItem>]>([
     ['ERR_SITE_ARCHITECTURE', () => [], {}],
     ['ERR_IMAGE_SET', () => arm64('0.4.0'), {}],
-    ['ERR_IMAGE_SET', () => ['--site', source], {}],
+    ['ERR_IMAGE_SET', () => ['--image', source], {}],
     ['ERR_SITE_MIXED', arm64, { level: 2 }],
   ])('nothing is sent after %s', async (code, more, change) => {
     mix(change)

@@ -94,16 +94,12 @@ function wordsOf(
     .map((word) => files.find(([pattern]) => pattern.test(word))?.[1] ?? word)
   const { flags = {} } = command
   const add = (name: string, ...value: readonly string[]): readonly string[] =>
-    name in flags && ![name, ...(flags[name]!.aliases ?? [])].some((each) => words.includes(`--${each}`))
-      ? [`--${name}`, ...value]
-      : []
-  const isOperatorKey =
-    flags['key']?.aliases?.includes('operator-key') === true && command.subject === 'agent'
+    name in flags && !words.includes(`--${name}`) ? [`--${name}`, ...value] : []
   return [
     ...words,
     ...add('yes'),
     ...(byEnvironment ? [] : add('socket', node.agent.socket)),
-    ...(isOther && isOperatorKey ? add('key', target.at('secrets/operator.key')) : []),
+    ...(isOther && command.subject === 'agent' ? add('operator-key', target.at('secrets/operator.key')) : []),
     ...(isOther ? add('config', target.at('site.yaml')) : []),
     ...(isOther && 'config' in flags ? add('out', resolve('../output/made')) : []),
   ]

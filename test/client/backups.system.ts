@@ -113,7 +113,7 @@ describe('a backup', () => {
   })
 
   it('is a plain age file with a line of JSON and the snapshot', async () => {
-    const identity = (await muster(['backup', 'identity', '--key', site.keyPath])).stdout
+    const identity = (await muster(['backup', 'identity', '--operator-key', site.keyPath])).stdout
     const decrypter = new Decrypter()
     decrypter.addIdentity(identity.trim())
     const compressed = await decrypter.decrypt(readFileSync(file))
@@ -224,11 +224,11 @@ describe('the command', () => {
   })
 
   it('verifies a file, and names the keys that open it', async () => {
-    expect((await run('verify', file, '--key', site.keyPath)).stdout).toContain(
+    expect((await run('verify', file, '--operator-key', site.keyPath)).stdout).toContain(
       `is a valid backup.\nID:       ${id}`,
     )
     await writeOperatorKey(fileAt('wrong.key'), newOperatorKey())
-    const { code, stderr } = await run('verify', file, '--key', fileAt('wrong.key'))
+    const { code, stderr } = await run('verify', file, '--operator-key', fileAt('wrong.key'))
     expect(code).toBe(1)
     expect(stderr).toContain(`it is encrypted to ${site.key.publicKey.slice(0, 12)}`)
   })
@@ -270,7 +270,7 @@ describe('the command', () => {
 
 it('restore decrypts with --backup-key, whichever key signs', async () => {
   const restore = async (...more: string[]) =>
-    (await muster(['restore', file, '--socket', '/nowhere', '--key', other.keyPath, ...more])).stderr
+    (await muster(['restore', file, '--socket', '/nowhere', '--operator-key', other.keyPath, ...more])).stderr
   expect(await restore()).toContain('ERR_BACKUP_KEY')
   expect(await restore('--backup-key', site.keyPath)).toContain('ERR_AGENT_UNREACHABLE')
 })

@@ -490,7 +490,12 @@ reset: {reboot: true, reset-oem: false}
     const { diagnostics } = readConfig([{ path: 'a.yaml', text }], 'machine')
     expect(diagnostics).toMatchObject([
       { severity: 'warning', path: 'upgrade', line: 2, message: expect.stringContaining('`muster upgrade`') },
-      { severity: 'warning', path: 'reset', line: 3, message: expect.stringContaining('`muster reset`') },
+      {
+        severity: 'warning',
+        path: 'reset',
+        line: 3,
+        message: expect.stringContaining('`muster machine reset`'),
+      },
     ])
   })
 

@@ -45,7 +45,7 @@ describe.skipIf(chromiumPath === undefined)(`the page${skipNote}`, () => {
   const overflow = (): Promise<number> => page.evaluate('document.documentElement.scrollWidth - innerWidth')
 
   it('has no serious accessibility violation, fits a phone, and works by keyboard', async () => {
-    await using running = web('--key', site.key)
+    await using running = web('--operator-key', site.key)
     await page.goto(await running.link())
     await page.getByText('edge-2 is back').waitFor()
     for (const tab of ['Nodes', 'Events', 'Plans', 'Backups', 'Overview']) {

@@ -88,7 +88,7 @@ async function reply(question: string, answer: string): Promise<void> {
 
 describe('the server of the page', () => {
   it('refuses a wrong Host, Origin or token, and signs nothing for them', async () => {
-    await start('--key', site.key)
+    await start('--operator-key', site.key)
     site.change({ image: release, level: 3 })
     const pause = { verb: 'pause', site: (await firstSite()).name }
     const other = `rebound.example:${link.port}`
@@ -144,7 +144,7 @@ describe('the server of the page', () => {
   })
 
   it('bans only after a yes at the terminal, to a question with the id and the addresses', async () => {
-    await start('--key', site.key)
+    await start('--operator-key', site.key)
     const node = idOf(2)
     site.agent.answer({
       '/v1/access': () => ({
@@ -179,7 +179,7 @@ describe('the server of the page', () => {
   })
 
   it('asks again if the node resolves the id of a ban to another node', async () => {
-    await start('--key', site.key)
+    await start('--operator-key', site.key)
     const [decoy, victim] = ['A'.repeat(52), idOf(2)]
     const items = [
       { nodeId: decoy, name: 'decoy', endpoints: [] },
@@ -201,7 +201,7 @@ describe('the server of the page', () => {
   })
 
   it('resumes at once, and aborts or removes only after a yes at the terminal', async () => {
-    await start('--key', site.key)
+    await start('--operator-key', site.key)
     site.change({ image: release, level: 3, isPaused: true })
     const { name } = await firstSite()
     expect((await send('/api/action', { verb: 'resume', site: name })).body).toContain('has resumed')

@@ -27,9 +27,7 @@ describe('generated pages', () => {
       const part = parts.find((each) => each.startsWith(`${name}\n`))
       expect(part === undefined, name).toBe(command.hidden === true)
       if (part === undefined) continue
-      const flags = Object.entries(flagsOf(command))
-        .map(([key, { aliases }]) => aliases?.[0] ?? key)
-        .filter((flag) => flag !== 'help')
+      const flags = Object.keys(flagsOf(command)).filter((flag) => flag !== 'help')
       for (const text of [...flags.map((flag) => `--${flag}`), ...command.examples])
         expect(part).toContain(text)
     }

@@ -111,10 +111,10 @@ describe.each([
   const report = reportOf(release)
 
   it('verifies a backup as that release did, and prints its configuration', async () => {
-    const verified = await muster(['backup', 'verify', backup, '--key', key, '-o', 'json'])
+    const verified = await muster(['backup', 'verify', backup, '--operator-key', key, '-o', 'json'])
     expect(verified).toMatchObject({ code: 0 })
     expect(JSON.parse(verified.stdout)).toMatchObject(report)
-    expect((await muster(['backup', 'config', backup, '--key', key])).stdout).toContain(setting)
+    expect((await muster(['backup', 'config', backup, '--operator-key', key])).stdout).toContain(setting)
   })
 
   it('keeps a backup that a node holds', async () => {

@@ -61,8 +61,8 @@ function namesIn(cell = ''): readonly string[] {
 }
 
 function flagLines(flags: Readonly<Record<string, Flag>>): readonly string[] {
-  return Object.entries(flags).flatMap(([name, { type, short, aliases = [], choices = [] }]) => [
-    ...[name, ...aliases].map((each) => `--${each}${type === 'string' ? '=' : ''}`),
+  return Object.entries(flags).flatMap(([name, { type, short, choices = [] }]) => [
+    `--${name}${type === 'string' ? '=' : ''}`,
     ...(short === undefined ? [] : [`-${short}`]),
     ...choices.map((choice) => `--${name}=${choice}`),
   ])

@@ -13,14 +13,14 @@ const knockMs = 20_000
 
 async function settingAdmission(owner: Owner, admission: Admission): Promise<Command> {
   const { key, on } = await currentToken(owner)
-  return { line: `admission ${admission} --key ${key}`, on, change: { admission } }
+  return { line: `admission ${admission} --operator-key ${key}`, on, change: { admission } }
 }
 
 async function ban(owner: Owner, mishaps: Mishaps): Promise<void> {
   const node = await dispensable(owner)
   const { banned, members } = owner.beliefs
   const change = { banned: plus(banned, node.id), members: minus(members, node.id) }
-  const command = { line: `ban ${node.id} ${owner.signed}`, on: otherThan(owner, node), change }
+  const command = { line: `node ban ${node.id} ${owner.signed}`, on: otherThan(owner, node), change }
   if (await owner.run(command, mishaps)) switchOff(owner, node)
 }
 
@@ -39,7 +39,10 @@ async function openNetboot(owner: Owner, mishaps: Mishaps): Promise<Machine> {
   const signer = owner.choose('key', owner.beliefs.keys)
   if (on.netbootFile !== undefined) await owner.must('netboot close', on)
   const mayRefuse = signer !== key && owner.beliefs.admission === 'voucher'
-  await owner.run({ line: `netboot open --machines 2 --key ${signer}`, on, change: {}, mayRefuse }, mishaps)
+  await owner.run(
+    { line: `netboot open --machines 2 --operator-key ${signer}`, on, change: {}, mayRefuse },
+    mishaps,
+  )
   return on
 }
 
@@ -50,7 +53,10 @@ export const access = {
     if (owner.beliefs.keys.length === 1) await owner.run(await addingKey(owner))
     const removed = owner.choose('key', owner.beliefs.keys)
     const keys = minus(owner.beliefs.keys, removed)
-    await owner.attempt({ line: `operator remove ${removed} --key ${owner.pick(keys)}`, change: { keys } })
+    await owner.attempt({
+      line: `operator remove ${removed} --operator-key ${owner.pick(keys)}`,
+      change: { keys },
+    })
   },
 
   'token rotate': (owner: Owner) =>
@@ -72,7 +78,7 @@ export const access = {
     const { token, key, on } = await currentToken(owner)
     const signer = owner.choose('key', owner.beliefs.keys)
     const { exit, stdout, stderr } = await owner.suffer(
-      `voucher new --machines 1 --key ${signer}`,
+      `voucher new --machines 1 --operator-key ${signer}`,
       on,
       owner.step,
     )
@@ -108,7 +114,7 @@ export const access = {
     if (owner.beliefs.banned.length === 0) await ban(owner, {})
     const id = owner.pick(owner.beliefs.banned)
     await owner.attempt({
-      line: `unblock ${id} ${owner.signed}`,
+      line: `node unblock ${id} ${owner.signed}`,
       change: { unblocked: plus(owner.beliefs.unblocked, id) },
     })
   },

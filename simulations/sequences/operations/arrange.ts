@@ -29,9 +29,9 @@ export async function bootstrap(
   owner: Owner,
   { nodes, hasVoucher = false, hasFolder = false, days }: Sequence,
 ): Promise<void> {
-  const token = await owner.must(`token new --expect ${nodes} --key first.key`)
+  const token = await owner.must(`token new --expect ${nodes} --operator-key first.key`)
   await owner.keepKey('first.key')
-  const line = `voucher new --machines 50 --token-file ${save('site.token', token)} --key first.key`
+  const line = `voucher new --machines 50 --token-file ${save('site.token', token)} --operator-key first.key`
   const file = siteFile(token, {
     voucher: hasVoucher ? await owner.must(line) : '',
     backup: days ? ', keep_releases: 7' : '',
@@ -46,7 +46,7 @@ export async function bootstrap(
 /** From here on, the owner works in a new site folder. */
 export async function adopt(owner: Owner, file: string, key: string): Promise<void> {
   const folder = `folder${owner.next()}`
-  await owner.must(`init ${folder} --config ${save('adopted.yaml', file)} --key ${key}`)
+  await owner.must(`init ${folder} --config ${save('adopted.yaml', file)} --operator-key ${key}`)
   owner.site.folder = folder
 }
 
@@ -71,7 +71,11 @@ export async function currentToken(owner: Owner): Promise<{ token: string; key: 
 export async function admitting(owner: Owner, { id }: Machine): Promise<Command> {
   const { key, on } = await currentToken(owner)
   await owner.site.quietFor(2_000)
-  return { line: `admit ${id} --key ${key}`, on, change: { members: plus(owner.beliefs.members, id) } }
+  return {
+    line: `node admit ${id} --operator-key ${key}`,
+    on,
+    change: { members: plus(owner.beliefs.members, id) },
+  }
 }
 
 /** A running machine with the valid token becomes a member. */

@@ -135,7 +135,7 @@ export const fromKubernetes = {
   async 'config apply, through Git'(owner: Owner) {
     const api = owner.site.rolloutApi
     owner.file = owner.file.replace(/edition-\d+/, `edition-${owner.next()}`)
-    const start = `config apply --export - --site ${save('site.yaml', owner.file)}`
+    const start = `config apply --export - --file ${save('site.yaml', owner.file)}`
     const { line, change } = await rollingOut(owner, start, { config: digestOf(owner.file) })
     const [earlier, secret] = [api.secret, await owner.must(line, owner.pick(owner.nodes))]
     await owner.expect([{}])

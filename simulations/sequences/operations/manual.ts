@@ -39,7 +39,7 @@ export async function followKeysPage(owner: Owner): Promise<void> {
   if (section === 'Before anything happens') await owner.keepKey('second.key')
   await owner.expect([promised[section]], on)
   if (section !== 'An operator key is stolen') return
-  await owner.must('backup verify site.age --key second.key')
-  const { exit } = await owner.suffer('backup verify site.age --key first.key', on, {})
+  await owner.must('backup verify site.age --operator-key second.key')
+  const { exit } = await owner.suffer('backup verify site.age --operator-key first.key', on, {})
   demand(exit !== 0, 'backed up', 'the stolen key opens the new backup')
 }

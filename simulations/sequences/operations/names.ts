@@ -34,6 +34,13 @@ export const commandOperations = [
   'config apply, through Git',
 ] as const
 
+/** The command of an operation that has a shorter name. */
+export const commandNames: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(['admit', 'ban', 'unblock', 'remove', 'leave'].map((verb) => [verb, `node ${verb}`])),
+  reset: 'machine reset',
+  upgrade: 'rollout start',
+}
+
 /** Once one has run, the application is checked after every step. */
 const appOperations = ['app apply', 'app apply, broken', 'app rollback', 'app remove', 'stick'] as const
 
@@ -100,15 +107,15 @@ export const leftOut: Readonly<Record<string, string>> = {
     'site accept, site convert, site upgrade, site forget-cluster',
   'it only reads': `status, why, events, support, get *, plan explain, role list, netcheck, wait, kubeconfig, access,
     rollout status, spec show, spec diff, backup list, recovery-key, token show, config site, config show, netboot status,
-    volume list, slots, machine status, machine disks, console, version, completion, app status, app diff,
+    volume list, machine slots, machine status, machine disks, console, version, completion, app status, app diff,
     alerts list`,
-  'it is another spelling of `backup` or `upgrade`': 'backup create, rollout start',
+  'it is another spelling of `backup`': 'backup create',
   'it only carries other commands': 'connect, connect stdio, dashboard',
   'it works on files, without a site': `backup verify, backup config, backup identity, init, iso, config init, config validate,
-    config schema, token new, token inspect, key *, image *, relay key, app build, app secret, app post-render`,
+    config schema, token new, token inspect, key *, image *, relay key, app build, app secret`,
   'it is a service, not a request':
     'agent, forwarder, relay, netboot, machine serve-netboot, machine announce',
-  "it changes one machine's disks or boot, and nothing in the plan": `install, install confirm, rollback, health, machine apply,
+  "it changes one machine's disks or boot, and nothing in the plan": `install, install confirm, upgrade, machine rollback, health, machine apply,
     machine seal, machine forget-disk, machine setup-card, machine write-release, machine mount-disks, machine fetch-config`,
   'it calls a server outside, and changes nothing in the site': 'alerts test',
   'it reaches no site, only off-site targets and a registry: fleet.lab.ts': 'fleet *',

@@ -34,7 +34,7 @@ export async function remove(owner: Owner, node: Machine, mishaps: Mishaps = {})
     await owner.run({ line, change: { hasWindow: false, without: plus(without, node.id) } })
   }
   const change = { members: minus(owner.beliefs.members, node.id) }
-  const command = { line: `remove ${node.id} ${owner.signed}`, on, change, delayMs: 15_000 }
+  const command = { line: `node remove ${node.id} ${owner.signed}`, on, change, delayMs: 15_000 }
   if (!(await owner.run(command, mishaps))) await owner.run(command)
 }
 
@@ -48,18 +48,22 @@ export const nodes = {
   async leave(owner: Owner) {
     const on = await replaceable(owner)
     if (
-      !(await owner.attempt({ line: 'leave', on, change: { members: minus(owner.beliefs.members, on.id) } }))
+      !(await owner.attempt({
+        line: 'node leave',
+        on,
+        change: { members: minus(owner.beliefs.members, on.id) },
+      }))
     )
       return
     if (!owner.choose('returns', [false, true])) return switchOff(owner, on)
-    await owner.must('leave --cancel', on)
+    await owner.must('node leave --cancel', on)
     await letIn(owner, on)
   },
 
   async reset(owner: Owner, chosen?: Machine) {
     const on = chosen ?? (await replaceable(owner))
     const { id } = on
-    const line = 'reset --level factory'
+    const line = 'machine reset --level factory'
     // It runs on the machine, where the node shows as departed until the command is repeated.
     const { exit } = await owner.suffer(line, on, { ...owner.step, losesPower: false })
     if (exit !== 0) {

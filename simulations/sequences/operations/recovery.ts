@@ -38,7 +38,7 @@ function restoring(owner: Owner, { path, keys, objects, authority, banned }: Sav
   const signer = owner.pick(owner.beliefs.keys)
   const opener = keys.includes(signer) ? '' : `--backup-key ${owner.pick(keys)}`
   return {
-    line: `restore ${path} --key ${signer} ${opener} ${unattended}`,
+    line: `restore ${path} --operator-key ${signer} ${opener} ${unattended}`,
     change: {
       history: fresh,
       objects,
@@ -70,7 +70,7 @@ async function revoke(
     case 'nothing':
       return {}
     case 'key':
-      await owner.must(`operator remove ${keys[0]} --key ${keys.at(-1)}`, on)
+      await owner.must(`operator remove ${keys[0]} --operator-key ${keys.at(-1)}`, on)
       return { keys: keys.slice(1) }
     case 'token':
       await owner.must(`token rotate ${owner.signed}`, on)
@@ -78,7 +78,7 @@ async function revoke(
       return { token: fresh }
     case 'node': {
       const id = nodeIdOf(new Uint8Array(32).fill(owner.next()))
-      await owner.must(`ban ${id} ${owner.signed}`, on)
+      await owner.must(`node ban ${id} ${owner.signed}`, on)
       return { banned: plus(banned, id) }
     }
   }
@@ -96,7 +96,7 @@ async function replaceMachines(
   switchOff(owner, ...owner.site.running)
   if (owner.site.shop) owner.site.shop.objects = {}
   owner.site.appliedManifests.length = 0
-  const file = await owner.must(`backup config ${path} --key ${key} --machines ${expected}`)
+  const file = await owner.must(`backup config ${path} --operator-key ${key} --machines ${expected}`)
   if (owner.site.folder !== '') await adopt(owner, file, key)
   return installAll(owner, file, count)
 }
@@ -119,7 +119,7 @@ export const recovery = {
     if (owner.choose('isOneMissing', [false, false, false, true])) {
       const [on] = await replaceMachines(owner, backup.path, key, count + 1, count)
       const { exit, stderr } = await owner.suffer(
-        `restore ${backup.path} --key ${key} ${unattended}`,
+        `restore ${backup.path} --operator-key ${key} ${unattended}`,
         on!,
         {},
       )
@@ -146,7 +146,7 @@ export const recovery = {
     await untilMissed(owner, on, lost)
     const { voters } = await on.get('GET /v1/plan')
     if (voters.some((id) => id !== on.id) && owner.choose('triesRemove', [false, false, true])) {
-      const { exit } = await owner.suffer(`remove ${owner.pick(lost).id} ${owner.signed}`, on, {})
+      const { exit } = await owner.suffer(`node remove ${owner.pick(lost).id} ${owner.signed}`, on, {})
       demand(exit !== 0, 'exit code', 'remove reports success without a quorum')
     }
     const line = `recover --lost ${idsOf(lost).join()} ${owner.signed} ${unattended}`
@@ -204,7 +204,7 @@ export const recovery = {
     site.lan.isolate(undefined)
     await site.quietFor(5_000)
     const { history, objects } = await observeNode(owner, kept)
-    const line = `heal --keep ${kept.id} --drop ${dropped.id} --key ${owner.beliefs.keys.at(-1)} ${unattended}`
+    const line = `heal --keep ${kept.id} --drop ${dropped.id} --operator-key ${owner.beliefs.keys.at(-1)} ${unattended}`
     await owner.attempt({ line, on: kept, change: { ...change, history, objects }, isRepair: true })
   },
 

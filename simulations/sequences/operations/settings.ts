@@ -42,7 +42,7 @@ function upgrading(owner: Owner, followsChannel: boolean): Promise<Command> {
   const image = `1.${owner.next()}.0`
   if (followsChannel) owner.site.registry.stable = image
   const source = followsChannel ? 'stable --follow --poll-interval 10s' : image
-  return rollingOut(owner, `upgrade --site ${repository}:${source}`, {
+  return rollingOut(owner, `rollout start --image ${repository}:${source}`, {
     image,
     followsChannel,
     isDelegated: false,
@@ -74,7 +74,7 @@ export const settings = {
     owner.file = isComment
       ? `${owner.file}\n# Note ${edition}\n`
       : owner.file.replace(/edition-\d+/, `edition-${edition}`)
-    const start = `config apply --site ${save('site.yaml', owner.file)}`
+    const start = `config apply --file ${save('site.yaml', owner.file)}`
     await owner.attempt(await rollingOut(owner, start, { config: digestOf(owner.file) }))
   },
 

@@ -248,7 +248,7 @@ export const volumes = {
     const on = await nodeThat(owner, ({ isServer }) => !isServer)
     await owner.must(moving(owner, on), on)
     await shopRuns(owner)
-    await owner.run({ line: 'leave', on, change: { members: minus(owner.beliefs.members, on.id) } })
+    await owner.run({ line: 'node leave', on, change: { members: minus(owner.beliefs.members, on.id) } })
     switchOff(owner, on)
   },
 }
@@ -265,7 +265,7 @@ export const volumeFaults = {
       'a move has no signer',
     )
     for (const node of owner.nodes) fullPaths.add(node.path('/var/lib/rancher'))
-    const { stderr } = await owner.suffer('reset --level data', on, {})
+    const { stderr } = await owner.suffer('machine reset --level data', on, {})
     fullPaths.clear()
     demand(
       /ERR_VOLUME_LOSS/.test(stderr) && !existsSync(on.path('/config/reset.json')),
@@ -280,7 +280,7 @@ export const volumeFaults = {
     await owner.expect([{}])
     await shopRuns(owner)
     fullPaths.add(on.path('/var/lib/rancher'))
-    await owner.must('reset --level data', on)
+    await owner.must('machine reset --level data', on)
     fullPaths.clear()
     demand((await shopRuns(owner)) !== on, 'data', 'the volume has not moved')
     await on.boot()
@@ -440,7 +440,7 @@ export const volumeFaults = {
     const known = await repository()
     for (const to of [thief, home]) await owner.must(moving(owner, to), await shopRuns(owner))
     const change = { banned: [thief.id], members: minus(owner.beliefs.members, thief.id) }
-    await owner.run({ line: `ban ${thief.id} ${owner.signed}`, on: home, change })
+    await owner.run({ line: `node ban ${thief.id} ${owner.signed}`, on: home, change })
     switchOff(owner, thief)
     demand((await repository()) !== known, 'backed up', 'a banned node can read a later backup')
     demand(

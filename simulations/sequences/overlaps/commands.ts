@@ -21,7 +21,7 @@ export interface Typed {
   readonly on: Machine
 }
 
-export const signed = '--key first.key'
+export const signed = '--operator-key first.key'
 const unattended = `--yes --timeout 2m ${signed}`
 const stranger = nodeIdOf(new Uint8Array(32).fill(1))
 
@@ -52,12 +52,12 @@ export async function prepare(
     case 'volume discard':
       return anywhere(`${name} shop/db --yes ${signed}`)
     case 'leave':
-      return { line: 'leave --timeout 2m', on: spare }
+      return { line: 'node leave --timeout 2m', on: spare }
     case 'reset':
-      return { line: `reset --level ${owner.choose('level', ['data', 'factory'])}`, on: spare }
+      return { line: `machine reset --level ${owner.choose('level', ['data', 'factory'])}`, on: spare }
     case 'ban':
     case 'remove':
-      return onKeeper(`${name} ${spare.id} ${signed}`)
+      return onKeeper(`node ${name} ${spare.id} ${signed}`)
     case 'backup':
       return anywhere(`backup b${count}.age`)
     case 'restore':
@@ -72,10 +72,10 @@ export async function prepare(
     case 'heal':
       return onKeeper(`heal --keep ${keeper.id} --drop ${spare.id} ${unattended}`)
     case 'upgrade':
-      return anywhere(`upgrade --site ${repository}:1.${count}.0 --no-wait ${signed}`)
+      return anywhere(`rollout start --image ${repository}:1.${count}.0 --no-wait ${signed}`)
     case 'config apply':
       save('site.yaml', owner.file.replace('edition-0', 'edition-1'))
-      return anywhere(`config apply --site site.yaml --no-wait ${signed}`)
+      return anywhere(`config apply --file site.yaml --no-wait ${signed}`)
     case 'app apply':
       if (ending !== '') await before(await applying(`1.${owner.next()}.0`))
       return onKeeper(await applying())
@@ -91,13 +91,15 @@ export async function prepare(
       return anywhere(`${name} second.key ${signed}`)
     case 'admit':
     case 'unblock':
-      if (name === 'unblock') await before(`ban ${stranger} ${signed}`)
-      return anywhere(`${name} ${stranger} ${signed}`)
+      if (name === 'unblock') await before(`node ban ${stranger} ${signed}`)
+      return anywhere(`node ${name} ${stranger} ${signed}`)
     case 'rollout pause':
     case 'rollout resume':
     case 'rollout abort':
       if (first !== 'upgrade')
-        await before(`upgrade --site ${repository}:1.${count}.0 --window 20:00-22:00 --no-wait ${signed}`)
+        await before(
+          `rollout start --image ${repository}:1.${count}.0 --window 20:00-22:00 --no-wait ${signed}`,
+        )
       return anywhere(`${name} ${name === 'rollout resume' ? '--window always' : ''} ${signed}`)
     case 'admission':
       return anywhere(`admission approve ${signed}`)

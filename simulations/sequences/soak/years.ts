@@ -64,7 +64,7 @@ async function release(owner: Owner, version: string): Promise<void> {
 
 async function upgrade(owner: Owner, version: string): Promise<void> {
   await owner.must(
-    `upgrade --site ${repository}:${version} --no-wait ${owner.signed}`,
+    `rollout start --image ${repository}:${version} --no-wait ${owner.signed}`,
     owner.pick(owner.nodes),
   )
   await owner.until(() => {

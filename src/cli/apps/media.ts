@@ -81,8 +81,8 @@ export async function makeStick(invocation: Invocation): Promise<void> {
   if (!flags.isSet('app') && !flags.isSet('image')) throw usage('pass --app RELEASE, --image SOURCE or both')
   if ((await unlessMissing(stat(directory)))?.isDirectory() !== true)
     throw usage(`${directory} is not a directory: mount the stick, and name its top directory`)
-  const forOneSite = ['image', 'key', 'values', 'follow', 'delegate', 'downgrade', 'no-backup'].find((name) =>
-    flags.isSet(name),
+  const forOneSite = ['image', 'operator-key', 'values', 'follow', 'delegate', 'downgrade', 'no-backup'].find(
+    (name) => flags.isSet(name),
   )
   if (site === undefined && forOneSite !== undefined) throw usage(`--${forOneSite} needs a site folder`)
   await using stack = new AsyncDisposableStack()

@@ -35,7 +35,6 @@ export const accessCommands: readonly Command[] = [
   },
   {
     path: ['node', 'admit'],
-    aliases: [['admit']],
     subject: 'agent',
     summary: 'Admit pending nodes to the cluster',
     description: `NODE is the fingerprint that the machine's console shows, its hostname, or its node id. \`muster access\` lists the
@@ -55,7 +54,6 @@ pending nodes. Check the fingerprint: anyone who has the token can choose any ho
   },
   {
     path: ['node', 'ban'],
-    aliases: [['ban']],
     subject: 'agent',
     summary: 'Ban nodes immediately and permanently, for example stolen ones',
     description: `Every other node cuts them off as soon as it learns of the ban: peer connections, overlay, Kubernetes API and etcd.
@@ -73,7 +71,6 @@ policy is \`approve\`, invalidate both with \`muster token rotate\`.`,
   },
   {
     path: ['node', 'unblock'],
-    aliases: [['unblock']],
     subject: 'agent',
     summary: 'Unblock the IP addresses of a banned node',
     description: `A ban also blocks the node's IP addresses, which DHCP may later give to another computer. NODE is the name or id of a
@@ -205,7 +202,9 @@ async function setAdmission(invocation: Invocation, admission: Admission): Promi
     takesOver: site !== undefined,
   })
   if (site && admission !== 'open')
-    await (await import('../../client/folder/update.ts')).nameKeyInToken(site, flags.text('key') ?? '')
+    await (
+      await import('../../client/folder/update.ts')
+    ).nameKeyInToken(site, flags.text('operator-key') ?? '')
   return result
 }
 
@@ -252,7 +251,9 @@ async function newVoucher(invocation: Invocation): Promise<void> {
   if (
     site &&
     file === undefined &&
-    (await (await import('../../client/folder/update.ts')).lacksTokenKey(site, flags.text('key') ?? ''))
+    (await (
+      await import('../../client/folder/update.ts')
+    ).lacksTokenKey(site, flags.text('operator-key') ?? ''))
   ) {
     const { admission } = await (await clientOf(invocation)).access(optionsOf(invocation))
     await setAdmission(invocation, admission)

@@ -140,14 +140,6 @@ parts. If they do not become healthy, the site rolls back. Interrupting the comm
     run: async (invocation) => (await import('../apps/secret.ts')).editSecret(invocation),
   },
   {
-    path: ['app', 'post-render'],
-    summary: "Pin the images and protect the volumes in Helm's output",
-    hidden: true,
-    positionals: [{ name: 'RULES' }],
-    examples: ['muster app post-render rules.json'],
-    run: async (invocation) => (await import('../apps/post-render.ts')).postRenderApp(invocation),
-  },
-  {
     path: ['stick'],
     summary: 'Put applications or an OS upgrade on a USB stick, for any node of a site',
     description: `DIRECTORY is the top of a FAT32 stick with the label MUSTER-USB. In a site folder, the stick gets that site's values and

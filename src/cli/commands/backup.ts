@@ -40,6 +40,7 @@ export const backupCommands: readonly Command[] = [
   {
     ...create,
     path: ['backup'],
+    isUnlisted: true,
     summary: 'Short for `muster backup create`',
     description: 'The other subcommands are `list`, `verify`, `config` and `identity`.',
     positionals: [{ name: 'FILE' }],
@@ -181,7 +182,7 @@ function reportText(path: string, report: BackupReport): string {
 }
 
 function requireKey({ flags }: Invocation): void {
-  if (!flags.isSet('key'))
+  if (!flags.isSet('operator-key'))
     throw usage('backups are encrypted: pass the operator key with --operator-key FILE')
 }
 

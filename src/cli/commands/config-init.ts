@@ -84,6 +84,7 @@ export const newSiteFlags: Readonly<Record<string, Flag>> = {
 
 export const configInitCommand: Command = {
   path: ['config', 'init'],
+  isUnlisted: true,
   summary: 'Create the configuration, token and operator key for a new site',
   description: `Prompts for anything not given as a flag, and prints the next steps when it is done. The file contains the token
 and a voucher, so it is readable only by you. Existing files are never overwritten.`,
@@ -97,9 +98,8 @@ and a voucher, so it is readable only by you. Existing files are never overwritt
       summary: 'display name of the site',
     },
     ...newSiteFlags,
-    key: {
+    'operator-key': {
       group: 'Operator key',
-      aliases: ['operator-key'],
       type: 'string',
       value: 'FILE',
       default: 'muster-operator.key',
@@ -117,7 +117,7 @@ async function init(invocation: Invocation): Promise<void> {
   const { flags, words, terminal } = invocation
   const [path = 'site.yaml'] = words
   refuseExisting(path)
-  const keyPath = flags.text('key') ?? ''
+  const keyPath = flags.text('operator-key') ?? ''
   // Only `muster init` asks about these.
   const unasked = Object.entries({ erase: 'ask', 'webhook-url': 'none', 'heartbeat-url': 'none' })
   const answered = unasked.reduce((all, [flag, usual]) => all.with(flag, all.text(flag) ?? usual), flags)

@@ -47,8 +47,7 @@ a site folder, it stops if a colleague has changed the site. Nodes reboot into t
 A node that is less healthy than before rolls back automatically, and halts the rollout. Control it with
 \`muster rollout status|pause|resume|abort\`. See docs/guides/changing.md.`,
     flags: {
-      site: {
-        aliases: ['file'],
+      file: {
         inSite: (site) => site.path('config'),
         type: 'string',
         value: 'FILE',

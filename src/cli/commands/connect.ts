@@ -71,7 +71,7 @@ become a node. Its socket, kubeconfig and ssh_config are in $XDG_RUNTIME_DIR/mus
 
 async function connect(invocation: Invocation): Promise<void> {
   const { flags, terminal, signal } = invocation
-  const [keyPath, pinned] = [flags.text('key'), flags.text('node')]
+  const [keyPath, pinned] = [flags.text('operator-key'), flags.text('node')]
   if (keyPath === undefined) throw usage('pass the operator key with --operator-key FILE')
   if (pinned !== undefined && !isNodeId(pinned))
     throw usage('--node must be a whole node id, as in `muster get nodes -o wide`')

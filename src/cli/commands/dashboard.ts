@@ -24,8 +24,8 @@ page can admit machines, and pause or resume a rollout. You confirm a ban, a rem
   flags: {
     ...pageFlags,
     ...signingFlags,
-    key: {
-      ...signingFlags.key,
+    'operator-key': {
+      ...signingFlags['operator-key'],
       inSite: (site, typed) => (typed.isSet('web') ? site.existing('operatorKey') : undefined),
     },
     ...agentFlags,

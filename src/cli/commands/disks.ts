@@ -25,14 +25,11 @@ import {
 import { formatOf, printResource } from '../render.ts'
 import { drainFlags, drainMsOf, restartDrained } from './draining.ts'
 import { Departure, isDeparting } from './leaving.ts'
-import { passphraseFlag } from '../operator-key.ts'
-import { siteFlags } from '../rollout/flags.ts'
 import { leaveTimeToCancel, noPauseFlag } from '../time-to-cancel.ts'
 import { acceptedOf, acceptLossFlag, lossesOf } from './volume-loss.ts'
 
-const keyFlag: Readonly<Record<'key', Flag>> = {
-  key: {
-    aliases: ['verify-key'],
+const keyFlag: Readonly<Record<'verify-key', Flag>> = {
+  'verify-key': {
     type: 'string',
     value: 'FILE',
     multiple: true,
@@ -126,11 +123,8 @@ damaged. With --unattended, it shows them and waits for \`muster install confirm
     path: ['upgrade'],
     isPerNode: true,
     subject: 'machine',
-    agentFlag: 'site',
     summary: 'Upgrade only this machine',
-    description: `With --site, this is \`muster rollout start\` instead, and takes that command's flags.
-
-With --source, only this machine is upgraded. REF is \`dir:PATH\` (an image directory or mounted install media),
+    description: `\`muster rollout start\` upgrades a whole site. REF is \`dir:PATH\` (an image directory or mounted install media),
 \`file:PATH\` (a tar archive) or \`oci:REGISTRY/REPO:TAG\`. The image is written to a slot that holds neither the
 running nor the last good image, verified, and activated atomically for the next boot. If it is not healthy
 after three boot attempts, the machine rolls back to the current image and rejects the new one. If an upgrade is
@@ -139,16 +133,9 @@ interrupted, run it again.
 With --reboot, the node is drained first and uncordoned when it is back. A server is not rebooted if another
 server is down and etcd would lose quorum.`,
     flags: {
-      ...inGroup('Rollout', siteFlags),
       ...machineFlags,
       ...drainFlags,
-      key: {
-        ...keyFlag.key,
-        aliases: ['verify-key', 'operator-key'],
-        inSite: (site, typed) => (typed.isSet('site') ? site.path('operatorKey') : undefined),
-        summary: 'public key to verify the image with; with --site, the --operator-key',
-      },
-      ...passphraseFlag,
+      ...keyFlag,
       ...agentFlags,
       ...outputFlag,
     },
@@ -156,23 +143,11 @@ server is down and etcd would lose quorum.`,
       'muster upgrade --source file:/persist/muster-1.2.0.tar --reboot --host edge-3',
       'muster upgrade --source file:/persist/muster-1.2.0.tar --recovery --host edge-3',
     ],
-    run: async (invocation) => {
-      const { flags } = invocation
-      const isSite = flags.isSet('site')
-      const stray = Object.keys(isSite ? machineFlags : siteFlags).find((name) => flags.isSet(name))
-      if (stray !== undefined)
-        throw usage(
-          `--${stray} ${isSite ? 'applies to a single machine and cannot be used with --site' : 'needs --site SOURCE'}`,
-        )
-      if (!isSite) return upgrade(invocation)
-      const { upgradeSite } = await import('../rollout/upgrade-site.ts')
-      return upgradeSite(invocation)
-    },
+    run: upgrade,
   },
   {
     path: ['machine', 'rollback'],
     isPerNode: true,
-    aliases: [['rollback']],
     subject: 'machine',
     summary: 'Roll back to the previous image at the next boot and reject the current one',
     flags: {
@@ -207,7 +182,6 @@ server is down and etcd would lose quorum.`,
   {
     path: ['machine', 'slots'],
     isPerNode: true,
-    aliases: [['slots']],
     subject: 'machine',
     summary: 'List the images on this machine: running, good, next and rejected',
     flags: { ...outputFlag, ...rootFlag },
@@ -217,7 +191,6 @@ server is down and etcd would lose quorum.`,
   {
     path: ['machine', 'reset'],
     isPerNode: true,
-    aliases: [['reset']],
     subject: 'machine',
     summary: 'Delete the data, the identity or the whole installation at the next boot',
     description: `\`soft\` reapplies the configuration. \`data\` deletes everything on the data partition (k3s, its volumes, the
@@ -293,7 +266,7 @@ async function install(invocation: Invocation): Promise<ExitCode> {
     force: flags.isSet('force'),
     wipe: flags.isSet('wipe'),
     afterwards: ({ reboot: 'reboot', poweroff: 'poweroff', 'no-reboot': 'nothing' } as const)[ends[0] ?? ''],
-    keys: flags.texts('key'),
+    keys: flags.texts('verify-key'),
     dryRun: flags.isSet('dry-run'),
     unattended: flags.isSet('unattended'),
     onProgress: (progress) => {
@@ -362,7 +335,7 @@ async function upgrade(invocation: Invocation): Promise<ExitCode> {
     source,
     recovery,
     force: flags.isSet('force'),
-    keys: flags.texts('key'),
+    keys: flags.texts('verify-key'),
     look: () => healthBaseline(root, socketPathOf(invocation)),
     onProgress: progressLogger(loggerFor(invocation, 'upgrade')),
     say: loggerFor(invocation, 'upgrade'),

@@ -46,17 +46,17 @@ export const getCommands: readonly Command[] = [
       (client, options) => client.nodes(options),
       ({ now, items }, view) => formatTable(nodeColumns(now), items, view),
     ),
-    aliases: [
-      ['get', 'members'],
-      ['node', 'list'],
-    ],
+    aliases: [['node', 'list']],
   },
-  readCommand(
-    'get volumes',
-    'List the local volumes, with their node and state',
-    (client, options) => client.volumes(options),
-    volumesText,
-  ),
+  {
+    ...readCommand(
+      'get volumes',
+      'List the local volumes, with their node and state',
+      (client, options) => client.volumes(options),
+      volumesText,
+    ),
+    isUnlisted: true,
+  },
   readCommand(
     'get plan',
     'Show the plan that the voters agreed on',
@@ -103,10 +103,13 @@ export const getCommands: readonly Command[] = [
     positionals: [{ name: 'NODE' }],
     examples: ['muster plan explain h3', 'muster plan explain 12D3KooW…'],
   },
-  readCommand(
-    'role list',
-    'List the nodes with their roles, like `kairos role list`',
-    (client, options) => client.plan(options),
-    ({ items }, view) => formatTable(assignmentColumns, items, view),
-  ),
+  {
+    ...readCommand(
+      'role list',
+      'List the nodes with their roles, like `kairos role list`',
+      (client, options) => client.plan(options),
+      ({ items }, view) => formatTable(assignmentColumns, items, view),
+    ),
+    isUnlisted: true,
+  },
 ]

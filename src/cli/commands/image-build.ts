@@ -144,9 +144,8 @@ export const buildFlags: Readonly<Record<string, Flag>> = {
     default: '0',
     summary: 'downgrade protection: nodes reject an epoch lower than one they have run',
   },
-  key: {
+  'signing-key': {
     group: 'Image version and signature',
-    aliases: ['signing-key'],
     type: 'string',
     value: 'FILE',
     summary: "Ed25519 key in PEM format (default: the site's, or ~/.config/muster/signing.key)",

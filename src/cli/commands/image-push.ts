@@ -25,8 +25,7 @@ docs/guides/registries.md.`,
       summary: 'an ISO, image directory, tar archive or base image (default: the last build)',
     },
     ...archFlag('amd64'),
-    key: {
-      aliases: ['signing-key'],
+    'signing-key': {
       type: 'string',
       value: 'FILE',
       summary: 'the key that signed the image (default: signing.key next to it, or as for a build)',
@@ -51,7 +50,10 @@ async function push(invocation: Invocation): Promise<void> {
   const path = given ?? join(imageDirectory(archOf(invocation), site), site ? 'muster.iso' : 'image')
   const isFile = (await stat(path).catch(() => undefined))?.isFile() === true
   const beside = [join(dirname(resolve(path)), 'signing.key')].find(existsSync)
-  const key = signingKey(flags.text('key') ?? beside ?? (await imageKeyPath(invocation, false)), false)
+  const key = signingKey(
+    flags.text('signing-key') ?? beside ?? (await imageKeyPath(invocation, false)),
+    false,
+  )
   const say = (line: string): void => void terminal.stderr.write(`${line}\n`)
   const { headerOfFile, pushBase } = await import('../../os/image/base/registry.ts')
   const header = isFile ? headerOfFile(path) : undefined

@@ -57,9 +57,8 @@ drops. See docs/guides/site-folder.md.`,
       takesList: true,
       summary: "convert Kairos' cloud-configs (`-` for stdin)",
     },
-    key: {
+    'operator-key': {
       group: 'Existing files and keys',
-      aliases: ['operator-key'],
       type: 'string',
       value: 'FILE',
       summary: 'the key to adopt; for a new site, a file to keep it in instead of DIR',
@@ -142,7 +141,7 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
   const name = typed.flags.text('name') ?? basename(site.directory)
   const flags = typed.flags.with('name', name).with('with', typed.flags.text('with') ?? 'iso')
   const invocation = { ...typed, flags }
-  const keyPath = resolve(flags.text('key') ?? join(site.directory, layout.operatorKey))
+  const keyPath = resolve(flags.text('operator-key') ?? join(site.directory, layout.operatorKey))
   const inFolder = relative(site.directory, keyPath)
   const isOutside = inFolder.startsWith('..') || isAbsolute(inFolder)
   if (!isOutside && !inFolder.endsWith('.key'))
@@ -180,7 +179,7 @@ async function create(typed: Invocation, site: SiteFolder, keys: GivenKeys): Pro
     settings: {
       name,
       ...(k3s && { k3s }),
-      ...(flags.isSet('key') && { operatorKey: isOutside ? keyPath : inFolder }),
+      ...(flags.isSet('operator-key') && { operatorKey: isOutside ? keyPath : inFolder }),
     },
     config: text,
     files: kairos?.files ?? template?.files,
@@ -204,7 +203,7 @@ async function adopt({ flags, terminal }: Invocation, site: SiteFolder, keys: Gi
   const path = flags.text('config') ?? ''
   const config = textOfBytes(path, await readGivenBytes(path, terminal.stdin))
   const warn = (message: string): void => void terminal.stderr.write(`warning: ${message}\n`)
-  const folder = await adopted(site, config, { ...keys, operatorKey: flags.text('key') }, warn)
+  const folder = await adopted(site, config, { ...keys, operatorKey: flags.text('operator-key') }, warn)
   const k3s = flags.text('k3s')
   return {
     ...folder,

@@ -37,7 +37,7 @@ const isoFlags: Readonly<Record<string, Flag>> = {
 export const recipeFlags: Readonly<Record<string, Flag>> = Object.fromEntries(
   Object.entries(isoFlags).filter(
     ([name]) =>
-      !['config', 'key', 'out', 'output'].includes(name) && (name === 'app' || !(name in mediaFlags)),
+      !['config', 'signing-key', 'out', 'output'].includes(name) && (name === 'app' || !(name in mediaFlags)),
   ),
 )
 

@@ -92,7 +92,9 @@ export async function writeNewKey(invocation: Invocation, path: string, key: Ope
     const { code } = cause
     const { command } = invocation
     const other =
-      command.flags?.['key'] === undefined ? 'name another file' : 'name another file with --operator-key'
+      command.flags?.['operator-key'] === undefined
+        ? 'name another file'
+        : 'name another file with --operator-key'
     throw usage(
       code === 'EEXIST'
         ? `${path} already exists, and a key is never overwritten: move it, or ${other}`

@@ -13,7 +13,6 @@ export const nodeCommands: readonly Command[] = [
   {
     path: ['node', 'leave'],
     isPerNode: true,
-    aliases: [['leave']],
     subject: 'agent',
     summary: 'Drain this node and remove it from the cluster permanently',
     description: `The drain respects pod disruption budgets. A server then hands its role to a worker; if there is none to take it, the
@@ -36,7 +35,6 @@ site backs up its volumes, they move to other nodes before the drain.`,
   },
   {
     path: ['node', 'remove'],
-    aliases: [['remove']],
     subject: 'agent',
     summary: 'Remove a dead node from the cluster',
     description: `The node is removed, and its name and address are released, once a majority of the voters has not heard from it for

@@ -31,7 +31,7 @@ a secret. Enter it at that screen. See docs/guides/secure-boot.md.`,
     const [node, code, backup] = [words[0], flags.text('code'), flags.text('from')]
     if (code === undefined ? node === undefined : node !== undefined || backup !== undefined)
       throw usage('name a node, or pass only --code')
-    if (!flags.isSet('key'))
+    if (!flags.isSet('operator-key'))
       throw usage('recovery keys are sealed: pass the operator key with --operator-key FILE')
     const client = await clientOf(invocation)
     const source = code === undefined ? { node: node ?? '', backup } : { code }

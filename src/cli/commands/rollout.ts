@@ -7,7 +7,7 @@ import { clientOf, noQuorumText, statusOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
-import { siteFlags, startFlags, strategyFlags, timeoutFlag } from '../rollout/flags.ts'
+import { imageFlags, startFlags, strategyFlags, timeoutFlag } from '../rollout/flags.ts'
 
 const requestFlags = { ...signingFlags, ...outputFlag, ...agentFlags }
 const { include: _, ...restartFlags } = startFlags
@@ -19,8 +19,8 @@ export const rolloutCommands: readonly Command[] = [
     subject: 'agent',
     summary: 'Roll out a new image to every node',
     description: `Nodes download the image from each other and reboot into it one at a time; see docs/guides/upgrading.md.
-\`muster upgrade --site\` does the same. In a site folder, the default image is that of \`muster iso\`.`,
-    flags: { ...siteFlags, site: { ...siteFlags['site']!, inSite: (site) => site.isos() }, ...requestFlags },
+In a site folder, the default image is that of \`muster iso\`.`,
+    flags: { ...imageFlags, ...requestFlags },
     everyday: ['window'],
     examples: [
       'muster rollout start',
@@ -73,7 +73,6 @@ strategy is yours. \`muster rollout abort\` and \`muster rollout start\` end the
   },
   {
     path: ['rollout', 'status'],
-    aliases: [['upgrade', 'status']],
     subject: 'agent',
     summary: 'Show the progress of the rollout on every node',
     description: `With --watch, waits until the rollout ends. The exit code is then 0 if every online node is up to date, 1 if the
@@ -93,7 +92,6 @@ rollout needs your attention, and 3 after --timeout.`,
   },
   {
     path: ['rollout', 'pause'],
-    aliases: [['upgrade', 'pause']],
     subject: 'agent',
     summary: 'Pause the rollout',
     description:
@@ -104,7 +102,6 @@ rollout needs your attention, and 3 after --timeout.`,
   },
   {
     path: ['rollout', 'resume'],
-    aliases: [['upgrade', 'resume']],
     subject: 'agent',
     summary: 'Resume a paused or halted rollout',
     description: `A node does not retry a release that it has rolled back: exclude it with --without. The other flags change the rollout
@@ -126,7 +123,6 @@ strategy; settings that you do not give keep their values.`,
   },
   {
     path: ['rollout', 'abort'],
-    aliases: [['upgrade', 'abort']],
     subject: 'agent',
     summary: 'Abort the rollout; every node keeps what it runs',
     description:

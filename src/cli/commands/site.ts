@@ -13,7 +13,7 @@ export const siteCommands: readonly Command[] = [
     description: `Run it first in a clone, with your operator key, whose path the folder then remembers. Later, every command asks at a
 terminal, and a script needs this one.`,
     flags: signingFlags,
-    everyday: ['key'],
+    everyday: ['operator-key'],
     examples: ['muster site accept', 'muster site accept --operator-key ~/shop.key'],
     run: async (invocation) => (await import('../site-sharing.ts')).accept(invocation, folderOf(invocation)),
   },

@@ -15,8 +15,7 @@ export const statusCommands: readonly Command[] = [
     description: `For each thing that the node is waiting for, shows how many it has and needs, which nodes are missing, since when, and
 when it retries. \`-o wide\` also shows the conditions that are met.`,
     flags: {
-      site: {
-        aliases: ['all'],
+      all: {
         type: 'boolean',
         summary: 'show every node of the site, as this node sees it',
       },
@@ -26,7 +25,7 @@ when it retries. \`-o wide\` also shows the conditions that are met.`,
     },
     examples: ['muster status', 'muster status --all', 'muster status --watch', 'muster status -o json'],
     run: async (invocation) => {
-      if (invocation.flags.isSet('site')) return showSite(invocation)
+      if (invocation.flags.isSet('all')) return showSite(invocation)
       if (invocation.flags.isSet('watch')) return watch(invocation)
       const status = await statusOf(invocation)
       return printResource(invocation.terminal, formatOf(invocation), status, (view) =>

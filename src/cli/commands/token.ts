@@ -28,8 +28,7 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
         default: 'muster',
         summary: 'a name for the site',
       },
-      key: {
-        aliases: ['operator-key'],
+      'operator-key': {
         type: 'string',
         value: 'FILE',
         default: 'muster-operator.key',
@@ -83,7 +82,7 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
 async function newToken(invocation: Invocation): Promise<void> {
   const { flags, terminal } = invocation
   const { newNetwork } = await import('../../client/operator.ts')
-  const keyPath = flags.text('key') ?? ''
+  const keyPath = flags.text('operator-key') ?? ''
   const addresses = flags.text('addresses')
   if (addresses !== undefined) await checkAddresses(addresses, terminal)
   const bootstrap = bootstrapOf(flags)

@@ -239,7 +239,7 @@ function hintsFor(name: string, result: VmAwaited): readonly (readonly [string, 
   return [
     ['list the machines', vm('status')],
     ['show the status of a node', vm(`exec ${machine}`, ' -- muster status')],
-    ['list its images', vm(`exec ${machine}`, ' -- muster slots')],
+    ['list its images', vm(`exec ${machine}`, ' -- muster machine slots')],
     ...(address === undefined
       ? []
       : ([['ping over the overlay', vm(`exec ${machine}`, ` -- ping -c3 ${address}`)]] as const)),

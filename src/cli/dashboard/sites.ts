@@ -78,9 +78,9 @@ export async function showSites(invocation: Invocation): Promise<void> {
 }
 
 function checkedKey({ flags, terminal }: Invocation): string | undefined {
-  const stray = ['key', 'port'].find((name) => flags.isSet(name) && !flags.isSet('web'))
+  const stray = ['operator-key', 'port'].find((name) => flags.isSet(name) && !flags.isSet('web'))
   if (stray !== undefined) throw usage(`--${stray} needs --web`)
-  const key = flags.text('key')
+  const key = flags.text('operator-key')
   if (key === undefined) return undefined
   if (!existsSync(key)) throw usage(`--operator-key: ${key} does not exist`)
   reportExposure(terminal, key, 'sign requests with it')

@@ -24,7 +24,7 @@ import { published } from './published.ts'
 const commonFlags = new Set([
   'arch',
   'config',
-  'key',
+  'signing-key',
   'out',
   'output',
   'image-version',

@@ -25,7 +25,7 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
       terminal.stderr.write(differenceText(event.preview) + settingsText(event.preview.settings))
     view.onEvent(event)
   })
-  const path = flags.text('site')
+  const path = flags.text('file')
   if (path === undefined) throw usage('name the configuration file that all nodes share: --file FILE')
   const text = await checkedConfig(path, terminal)
   const exported = flags.text('export')

@@ -47,11 +47,11 @@ export const startFlags: Readonly<Record<string, Flag>> = {
 }
 
 /** Flags of the rollout of an image. */
-export const siteFlags: Readonly<Record<string, Flag>> = {
-  site: {
-    aliases: ['image'],
+export const imageFlags: Readonly<Record<string, Flag>> = {
+  image: {
     type: 'string',
     value: 'SOURCE',
+    inSite: (site) => site.isos(),
     multiple: true,
     summary: 'the image for all nodes of an architecture: an ISO, directory, tar archive or `oci:…`',
   },

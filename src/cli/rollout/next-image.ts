@@ -12,10 +12,10 @@ export async function rollOutNextImage(invocation: Invocation, site: SiteFolder)
   const { items, image } = await (await clientOf(invocation)).rolloutStatus(optionsOf(invocation))
   const versions = [image, ...items.map(({ system }) => system)].flatMap((each) => each?.version || [])
   // These mean something else to an ISO, whose output is only a message here.
-  const ofIso = flags.without('key', 'window', 'output').with('config', site.path('config'))
+  const ofIso = flags.without('window', 'output').with('config', site.path('config'))
   const isos = await makeIsos(
     { ...invocation, command: isoCommand, flags: ofIso, terminal: { ...terminal, stdout: terminal.stderr } },
     versions,
   )
-  return upgradeSite({ ...invocation, flags: flags.with('site', isos) })
+  return upgradeSite({ ...invocation, flags: flags.with('image', isos) })
 }

@@ -23,7 +23,7 @@ function imageKeysOf(site: SiteFolder): readonly string[] {
 /** `muster rollout start --image`. */
 export async function upgradeSite(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal, site } = invocation
-  const source = flags.texts('site')
+  const source = flags.texts('image')
   if (source.length === 0) throw usage('specify the image: --image SOURCE')
   const view = new RolloutView(invocation, 'image')
   const options = rolloutOptionsOf(invocation, (event) => view.onEvent(event))

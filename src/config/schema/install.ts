@@ -153,4 +153,4 @@ export const resetSchema: z.ZodType<InstallBlock | undefined> = z
     'extra-dirs-rootfs': texts('Directories to create.'),
   })
   .optional()
-  .describe('Kairos reset settings. Ignored: use `muster reset`.')
+  .describe('Kairos reset settings. Ignored: use `muster machine reset`.')

@@ -140,7 +140,7 @@ const hints: Readonly<Record<HaltReason, string>> = {
     'At bootstrap, the voters choose another first server automatically. After `muster restore`, `recover` or `rekey`, run that command again.',
   EtcdDataLost: 'If etcd has quorum, the servers remove the old member automatically, and this node rejoins.',
   Replaced:
-    'To join this machine as a new node, run `systemctl stop muster`, then `muster reset --level factory --force --reboot`.',
+    'To join this machine as a new node, run `systemctl stop muster`, then `muster machine reset --level factory --force --reboot`.',
 }
 
 /** The optional parts of a decision. */

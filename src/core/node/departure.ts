@@ -49,7 +49,7 @@ export function mayLeave(self: NodeId, plan: ClusterPlan | undefined, view: Memb
     if (staying + spares < wanted) {
       return no(
         'NoSpare',
-        `this is one of ${servers} servers and no other node can replace it: add a node first. Or power this machine off, lower controlPlane, and run \`muster remove\``,
+        `this is one of ${servers} servers and no other node can replace it: add a node first. Or power this machine off, lower controlPlane, and run \`muster node remove\``,
       )
     }
   }
@@ -79,7 +79,7 @@ export function refuseRemoval(
   const { name } = assignment
   const member = view.members.find(({ record }) => record.nodeId === request.subject)
   if (request.subject === view.self || member?.liveness === 'alive') {
-    return { reason: 'Alive', message: `${name} is online: run \`muster leave\` on it` }
+    return { reason: 'Alive', message: `${name} is online: run \`muster node leave\` on it` }
   }
   if (member?.liveness === 'suspect') {
     return {

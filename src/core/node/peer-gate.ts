@@ -107,7 +107,7 @@ export class PeerGate {
     const { outbox, moment } = this.#context
     for (const id of ids) {
       this.#parts.membership.liftBan(id, moment.now)
-      const message = `the ban of ${shortId(id)} became invalid before a plan included it: run \`muster ban\` again`
+      const message = `the ban of ${shortId(id)} became invalid before a plan included it: run \`muster node ban\` again`
       outbox.event('warn', 'BanLifted', message)
     }
   }

@@ -138,7 +138,7 @@ function notLetIn(
   const record = membersById(view).get(node)?.record
   const who = `Node ${record?.facts.hostname ?? shortId(node)} cannot bootstrap the cluster`
   const refused = { kind: 'refused', reason: 'NotLetIn' } as const
-  const admit = 'it with `muster admit`, or put a new voucher into the configuration of all machines.'
+  const admit = 'it with `muster node admit`, or put a new voucher into the configuration of all machines.'
   if (fault !== 'voucher-over') {
     const why = fault === 'voucher-full' ? 'its voucher is used up' : 'it is not admitted'
     return { ...refused, message: `${who}: ${why}.`, hint: `Admit ${admit}` }

@@ -29,7 +29,7 @@ export interface PlanningContext extends NextInput {
   readonly ready: (id: NodeId) => boolean
   /** It follows another epoch, or another cluster with the same token, and does not serve this one. */
   readonly foreign: (id: NodeId) => boolean
-  /** It is leaving or has left (`muster leave`). */
+  /** It is leaving or has left (`muster node leave`). */
   readonly left: (id: NodeId) => boolean
   /** It is silent, but not considered dead yet. This lasts for only a few probes. */
   readonly suspected: (id: NodeId) => boolean

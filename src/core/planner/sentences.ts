@@ -149,10 +149,10 @@ function doneSentence({ kind, node }: Change): string {
 }
 
 const ticketFaults: Readonly<Record<TicketFault, string>> = {
-  'no-pass': 'not admitted (run `muster admit`)',
-  'used-before': 'removed from the cluster earlier (run `muster admit` again)',
-  'voucher-full': 'the voucher is used up (run `muster admit`, or use a new voucher)',
-  'voucher-over': 'the voucher has expired (run `muster admit`, or use a new voucher)',
+  'no-pass': 'not admitted (run `muster node admit`)',
+  'used-before': 'removed from the cluster earlier (run `muster node admit` again)',
+  'voucher-full': 'the voucher is used up (run `muster node admit`, or use a new voucher)',
+  'voucher-over': 'the voucher has expired (run `muster node admit`, or use a new voucher)',
 }
 
 /** What the planner waits for. */

@@ -24,7 +24,7 @@ function nameOf({ hostname, nodeId }: PendingNode): string {
 }
 
 function admit(fingerprint: string): string {
-  return `\`muster admit ${fingerprint} --key FILE\``
+  return `\`muster node admit ${fingerprint} --operator-key FILE\``
 }
 
 /** Both dates of a node's expired voucher, and what to do about a wrong clock. */

@@ -155,7 +155,7 @@ export function departed(input: StatusInput): readonly ConditionDraft[] {
   }
   if (assignment === undefined) {
     const message = 'This node has left the cluster. Its name and address are released.'
-    const hint = 'Stop the agent. To rejoin, run `muster leave --cancel`.'
+    const hint = 'Stop the agent. To rejoin, run `muster node leave --cancel`.'
     return [draft('Departed', 'true', 'Retired', message, hint)]
   }
   const message =

@@ -57,7 +57,7 @@ function confirmations(input: StatusInput): readonly WaitingDraft[] {
     const cause =
       unproven.length === 0
         ? `no answer from ${listed(silent)}.`
-        : `${listed(unproven.map(({ hostname, nodeId }) => hostname || name(nodeId)))} answered, but without a join ticket from the operator key in this node's token. If that is your cluster, run \`muster admit HOSTNAME --key FILE\` with that key on each of those nodes.`
+        : `${listed(unproven.map(({ hostname, nodeId }) => hostname || name(nodeId)))} answered, but without a join ticket from the operator key in this node's token. If that is your cluster, run \`muster node admit HOSTNAME --operator-key FILE\` with that key on each of those nodes.`
     const message = `Found existing cluster ${clusterId.slice(0, 8)} (generation ${generation}). This node joins once ${need} of its voters confirm it; ${cause}`
     return waitFor('voters', message, { have: have.length, need, missing: silent })
   })

@@ -304,7 +304,7 @@ function noFork(input: StatusInput): ConditionDraft {
     return draft('NoFork', 'true', 'OneCluster', 'No other cluster with this token is known.')
   const name = namesOf(input)
   const [here, there] = [input.self, fork.holders[0] ?? ''].map((id) => wordFor(id, input))
-  const hint = `Choose the side whose Kubernetes objects you keep. For this one, run \`muster heal --keep ${here} --drop ${there} --key FILE\` here. For the other, swap the names and run it on ${there}.`
+  const hint = `Choose the side whose Kubernetes objects you keep. For this one, run \`muster heal --keep ${here} --drop ${there} --operator-key FILE\` here. For the other, swap the names and run it on ${there}.`
   if (fork.epoch !== undefined) {
     const others = listed(fork.holders.map(name))
     const what =
@@ -452,7 +452,7 @@ export function k3sHalt({ k3s, k3sCondition }: StatusInput): StatusInput['k3sCon
 }
 
 const onlyServerHint =
-  "This is the only server. Run `muster recover --key FILE` to restore a worker's backup, or `muster restore` with a backup file (docs/guides/recovery.md)."
+  "This is the only server. Run `muster recover --operator-key FILE` to restore a worker's backup, or `muster restore` with a backup file (docs/guides/recovery.md)."
 
 function k3sReady(input: StatusInput): ConditionDraft {
   const { k3s, k3sFailure, plan, self } = input

@@ -51,7 +51,7 @@ export function runningHint(input: StatusInput, nodes: readonly NodeAssignment[]
 
 /** What to do if a majority never comes back. */
 const recoveryHint =
-  'If a majority is permanently lost, run `muster recover --key FILE` on a surviving node (docs/guides/recovery.md).'
+  'If a majority is permanently lost, run `muster recover --operator-key FILE` on a surviving node (docs/guides/recovery.md).'
 
 const bannedHint = `Too many of them are banned and cannot return. ${recoveryHint}`
 
@@ -62,7 +62,7 @@ const lostHint = `Check that they are powered on, then check cables, switches an
 /** How to correct the number of machines. The token takes precedence over the configuration, and cannot be edited. */
 export function correctNumber({ bootstrapInToken }: Pick<StatusInput, 'bootstrapInToken'>): string {
   return bootstrapInToken
-    ? 'The number is part of the token: create a new one with `muster token new --expect N --key FILE`, put it into the configuration of all machines, and reboot them.'
+    ? 'The number is part of the token: create a new one with `muster token new --expect N --operator-key FILE`, put it into the configuration of all machines, and reboot them.'
     : 'Correct `expect` in the configuration of all machines, and reboot them.'
 }
 

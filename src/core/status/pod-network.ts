@@ -18,7 +18,7 @@ export function podNetworkFree({ plan, spec, bootstrap, view, k3s }: StatusInput
   const hint =
     plan === undefined
       ? `Set \`muster.k3s.cluster_cidr: ${podNetworkFor(nodes)}\` on all nodes now: it cannot be changed after bootstrap.`
-      : 'It cannot be changed. Free the share of a node that is gone with `muster remove`, or bootstrap another cluster with a larger `muster.k3s.cluster_cidr`.'
+      : 'It cannot be changed. Free the share of a node that is gone with `muster node remove`, or bootstrap another cluster with a larger `muster.k3s.cluster_cidr`.'
   return [
     nodes > capacity
       ? draft('PodNetworkFree', 'false', 'Exhausted', `${room}: ${nodes - capacity} cannot run pods.`, hint)

@@ -80,7 +80,7 @@ function namesWith(
 }
 
 function resumeCommand(names: readonly string[]): string {
-  return `\`muster rollout resume ${names.map((name) => `--without ${name}`).join(' ')} --key FILE\``
+  return `\`muster rollout resume ${names.map((name) => `--without ${name}`).join(' ')} --operator-key FILE\``
 }
 
 function withoutStop(text: string): string {
@@ -97,7 +97,7 @@ function ended(context: RolloutContext): Summary | undefined {
       state: 'halted',
       reason: 'Halted',
       message: `The rollout of ${what} is halted. It failed on ${listed(faults, 3)}.`,
-      hint: `Roll out a fixed version, continue on the other nodes with ${resumeCommand(failures.map(({ nodeId }) => name(nodeId)))}, or cancel with \`muster rollout ${rollout.channel?.isDelegated ? 'delegate' : 'abort'} --key FILE\`.`,
+      hint: `Roll out a fixed version, continue on the other nodes with ${resumeCommand(failures.map(({ nodeId }) => name(nodeId)))}, or cancel with \`muster rollout ${rollout.channel?.isDelegated ? 'delegate' : 'abort'} --operator-key FILE\`.`,
     }
   }
   const isStuck = ({ nodeId, progress }: RolloutMachine): boolean =>
@@ -149,7 +149,7 @@ function underWay(context: RolloutContext, next: readonly NodeId[], wait: Rollou
       state: 'paused',
       reason: 'Paused',
       message,
-      hint: 'To continue, run `muster rollout resume --key FILE`.',
+      hint: 'To continue, run `muster rollout resume --operator-key FILE`.',
     }
   }
   const first = machines.find(
@@ -187,7 +187,7 @@ function reasonOf(context: RolloutContext, wait: RolloutWait): Until {
     case 'lost': {
       const text = `for ${listed(wait.nodes.map(name))}, which rebooted and did not come back`
       const names = wait.nodes.map(name)
-      const removal = `\`muster remove ${names[0]} --key FILE\``
+      const removal = `\`muster node remove ${names[0]} --operator-key FILE\``
       const sign = signOfLife(context.input, wait.nodes[0] ?? '')
       if (sign !== undefined) return { reason: 'NotBack', text, isCalm: false, hint: `${names[0]} ${sign}` }
       const hint = `Check that machine's console. To continue without it, run ${resumeCommand(names)} for a worker, or ${removal} for a server.`
@@ -208,7 +208,7 @@ function reasonOf(context: RolloutContext, wait: RolloutWait): Until {
     case 'withdrawn': {
       const text = `for the channel, whose tag has moved back to image ${wait.version}`
       const hint =
-        'No node is downgraded. To continue, push this image or a newer one to the tag. To cancel, run `muster rollout abort --key FILE`.'
+        'No node is downgraded. To continue, push this image or a newer one to the tag. To cancel, run `muster rollout abort --operator-key FILE`.'
       return { reason: 'TagMovedBack', text, isCalm: false, hint }
     }
     case 'window':
@@ -253,7 +253,7 @@ function gettingReason(context: RolloutContext, nodes: readonly NodeId[]): Until
   )
   if (holds.length > 0) {
     const hint =
-      'End the hold in Kubernetes, or override it with `muster rollout resume --ignore-holds --key FILE`.'
+      'End the hold in Kubernetes, or override it with `muster rollout resume --ignore-holds --operator-key FILE`.'
     return { reason: 'Held', text: `for ${listed(holds, 3)}`, isCalm: false, hint }
   }
   if (active.length > 0) {

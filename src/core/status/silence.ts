@@ -74,7 +74,7 @@ function silentHint(input: StatusInput, silent: readonly NodeAssignment[]): stri
 }
 
 function removal(name: string): string {
-  return `\`muster remove ${name} --key FILE\``
+  return `\`muster node remove ${name} --operator-key FILE\``
 }
 
 /** The only live node with the hostname of an unreachable one: probably the same machine, reinstalled. */

@@ -345,7 +345,7 @@ export async function runSeal(root: string): Promise<void> {
   await sealMachine(machine.security, root)
 }
 
-/** What `muster slots` shows. */
+/** What `muster machine slots` shows. */
 export interface SlotsReport {
   readonly boot: BootFacts
   readonly slots: readonly SlotStatus[]

@@ -285,7 +285,7 @@ async function installOn(
   )
 }
 
-/** Whether there is data where a partition table or a first partition begins. `reset --level erase` leaves none. */
+/** Whether there is data where a partition table or a first partition begins. `machine reset --level erase` leaves none. */
 async function wasUsed(disk: DiskTarget): Promise<boolean> {
   const bytes = await disk.read(0, Math.min(edgeBytes + disk.sectorBytes, disk.sizeBytes))
   return Buffer.compare(bytes, Buffer.alloc(bytes.byteLength)) !== 0

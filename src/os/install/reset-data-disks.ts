@@ -100,6 +100,6 @@ async function awaitDisk(
   if (!isFormatted) return undefined
   throw new MusterError('ERR_DATA_DISK', {
     detail: `"${name}" is no longer attached`,
-    remedy: 'Attach it and reboot, or run `muster reset` again.',
+    remedy: 'Attach it and reboot, or run `muster machine reset` again.',
   })
 }

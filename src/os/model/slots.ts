@@ -43,7 +43,7 @@ export interface SlotsState {
   readonly records: ImageRecords
 }
 
-/** One line of `muster slots`. */
+/** One line of `muster machine slots`. */
 export interface SlotStatus {
   readonly slot: ImagePlace
   readonly version: string

@@ -26,7 +26,7 @@ export async function runningImage(
   if (!state.records.blessed.includes(imageId))
     throw cannot(
       'the image of this node has not passed its health check',
-      'Wait until `muster slots` shows it as good.',
+      'Wait until `muster machine slots` shows it as good.',
     )
   const kept = machine.manifests && (await readManifests(machine.manifests)).get(imageId)
   const signed = kept ?? (await manifestOfRollout(root, imageId))

@@ -140,7 +140,7 @@ describe('a voter whose disk is put back to an older state', () => {
     expect(conditions.find(({ type }) => type === 'IdentityTrusted')).toMatchObject({
       status: 'false',
       reason: 'RolledBackDisk',
-      hint: expect.stringContaining('muster reset --level factory'),
+      hint: expect.stringContaining('muster machine reset --level factory'),
     })
     expect(waiting.map((wait) => wait.for)).not.toContain('vote check')
   })

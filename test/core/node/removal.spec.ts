@@ -143,7 +143,7 @@ describe('the order to remove a machine', () => {
     expect(remove(cluster, alive)).toMatchObject({
       accepted: false,
       reason: 'Alive',
-      message: expect.stringContaining('`muster leave`'),
+      message: expect.stringContaining('`muster node leave`'),
     })
     expect(remove(cluster, virtualId(77))).toMatchObject({ accepted: false, reason: 'NotAMember' })
   })

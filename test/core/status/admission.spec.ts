@@ -31,7 +31,7 @@ it.each([
 ] as const)('a machine that %s names the order that lets it in, and nothing else', (_, gater, fault) => {
   const input = inputOf(running(), { gater, plan: undefined, clusterObstacle: undefined })
   const status = statusOf(input)
-  const message = `This machine ${fault}. Its fingerprint is ${fingerprint}. To admit it, run \`muster admit ${fingerprint} --key FILE\` here or on any cluster node.`
+  const message = `This machine ${fault}. Its fingerprint is ${fingerprint}. To admit it, run \`muster node admit ${fingerprint} --operator-key FILE\` here or on any cluster node.`
   expect(status.waiting).toMatchObject([{ for: 'admission', message }])
   expect(why(status, input.now)).toEqual([`${message} (for 0ms)`])
 })
@@ -57,7 +57,7 @@ it('an admitted machine whose file has only the token disagrees with nobody', ()
 it('a member says who waits outside, what to compare, and what to do about strangers', () => {
   const one = inputOf(running(), { gater: { ...closed, guests: [first('edge7', '1-2')] } })
   expect(why(statusOf(one), one.now)).toEqual([
-    'Admission: edge7 is not admitted. If its console shows fingerprint 1-2, admit it with `muster admit 1-2 --key FILE`. If you do not recognise the machine, your token has leaked: run `muster token rotate`.',
+    'Admission: edge7 is not admitted. If its console shows fingerprint 1-2, admit it with `muster node admit 1-2 --operator-key FILE`. If you do not recognise the machine, your token has leaked: run `muster token rotate`.',
   ])
   const pending = [first('edge7', '1-2'), { ...first('', '3-4', 'voucher-over'), voucherUntil: 86_400 }]
   const two = inputOf(running(), { gater: { ...closed, guests: pending }, clock: 200_000 })
@@ -83,5 +83,5 @@ it('a machine that a cluster has not admitted does not report that there are too
   const gater = { ...closed, isTurnedAway: true }
   const bootstrap = { mode: 'expect', expect: 1 } as const
   const input = inputOf(running(), { gater, bootstrap, identitiesSeen: 3, plan: undefined })
-  expect(why(statusOf(input), input.now)).toEqual([expect.stringContaining('muster admit')])
+  expect(why(statusOf(input), input.now)).toEqual([expect.stringContaining('muster node admit')])
 })

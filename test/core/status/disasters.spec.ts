@@ -17,8 +17,10 @@ it('names a node of another cluster by one word, and by its id if it has the nam
     const fork = { clusterId: 'dd'.repeat(16), holders: [node(3)] }
     return condition(inputOf(site, { plan: ours, view, fork }), 'NoFork')?.hint
   }
-  expect(hintWith('other')).toContain('--keep host-aab --drop other --key')
-  expect(hintWith('host-aab')).toContain(`--keep ${shortId(node(1))} --drop ${shortId(node(3))} --key`)
+  expect(hintWith('other')).toContain('--keep host-aab --drop other --operator-key')
+  expect(hintWith('host-aab')).toContain(
+    `--keep ${shortId(node(1))} --drop ${shortId(node(3))} --operator-key`,
+  )
 })
 
 it('tells the only server to recover when it has lost its data, and one of three to wait', () => {

@@ -48,7 +48,7 @@ it('a banned node begins with its ban', () => {
   for (const id of [node(2), node(3)]) site.set(id, { liveness: 'dead' })
   const told = tell(inputOf(site, { connected: [], refused: [refusal(node(2), 'Banned')] }))
   expect(told).toMatch(
-    /^AccessGranted: The operator has banned this node.*`muster reset --level factory --force`/,
+    /^AccessGranted: The operator has banned this node.*`muster machine reset --level factory --force`/,
   )
   expect(told).not.toMatch(/cable|token/)
 })
@@ -73,5 +73,5 @@ it('a machine from an old ISO says that its token is no longer valid, and nothin
     inputOf(new Site(1), { bootstrap, connected: [], refused: [refusal(node(7), 'TokenRotated')] }),
   )
   expect(told).toMatch(/^AccessGranted: This machine's token is no longer valid.*`muster token show`/)
-  expect(told).not.toMatch(/expect|cable|muster admit/)
+  expect(told).not.toMatch(/expect|cable|muster node admit/)
 })

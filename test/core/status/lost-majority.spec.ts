@@ -20,7 +20,7 @@ it('no worker takes over, and nobody is removed, while most voters are lost: als
   expect(condition(reset, 'EtcdQuorum')?.status).toBe('true')
   expect(condition(reset, 'EtcdRedundant')?.status).toBe('false')
   expect(tell(reset)).not.toContain('promoted')
-  expect(tell(reset)).not.toContain('muster remove')
+  expect(tell(reset)).not.toContain('muster node remove')
   expect(tell(reset)).toContain('permanently lost, run `muster recover')
 })
 
@@ -70,9 +70,9 @@ it('a machine that was installed again is taken for the same one, unless many ha
   }
   const view = named(site.view(), again)
   expect(tell(inputOf(site, { view }))).toMatch(
-    /If host-\S+ was reinstalled as host-\S+, remove the old node with `muster remove host-\S+ --key FILE`/,
+    /If host-\S+ was reinstalled as host-\S+, remove the old node with `muster node remove host-\S+ --operator-key FILE`/,
   )
-  expect(tell(inputOf(site, { view: named(view, third || node(1)) }))).not.toContain('muster remove')
+  expect(tell(inputOf(site, { view: named(view, third || node(1)) }))).not.toContain('muster node remove')
 })
 
 it('a removal is recommended until it is ordered', () => {
@@ -83,13 +83,13 @@ it('a removal is recommended until it is ordered', () => {
     .filter((id) => id !== node(1) && !site.servers().includes(id))
   const [first = '', second = ''] = workers
   site.set(first, { liveness: 'dead' })
-  expect(long(inputOf(site))).toMatch(/`muster remove host-\S+ --key FILE`/)
+  expect(long(inputOf(site))).toMatch(/`muster node remove host-\S+ --operator-key FILE`/)
   const ordered = tell(inputOf(site, { ordered: [first] }))
-  expect(ordered).not.toContain('muster remove')
+  expect(ordered).not.toContain('muster node remove')
   expect(ordered).toContain('Removal is requested')
   site.set(second, { liveness: 'dead' })
   expect(long(inputOf(site, { ordered: [first] }))).toMatch(
-    /If host-\S+ is permanently gone, remove it with `muster remove/,
+    /If host-\S+ is permanently gone, remove it with `muster node remove/,
   )
 })
 

@@ -150,7 +150,7 @@ describe('a failure', () => {
       status: 'false',
       reason: 'Halted',
       message: `The rollout of image 0.3.0 is halted. It failed on ${failed}: k3s did not become ready.`,
-      hint: expect.stringContaining(`\`muster rollout resume --without ${failed} --key FILE\``),
+      hint: expect.stringContaining(`\`muster rollout resume --without ${failed} --operator-key FILE\``),
     })
   })
 
@@ -158,7 +158,9 @@ describe('a failure', () => {
     const status = statusOf(input)
     expect(status.waiting).toMatchObject([{ for: 'roll-out', have: 0, need: 5 }])
     const lines = why(status, input.now).filter((line) => line.includes('rollout'))
-    expect(lines).toEqual([expect.stringContaining('cancel with `muster rollout abort --key FILE`.')])
+    expect(lines).toEqual([
+      expect.stringContaining('cancel with `muster rollout abort --operator-key FILE`.'),
+    ])
   })
 })
 

@@ -115,7 +115,7 @@ describe('why', () => {
     const tooLow = { identitiesSeen: 6 }
     for (const change of [tooHigh, tooLow]) {
       expect(linesOf({ ...change, bootstrapInToken: true })).toContain(
-        '`muster token new --expect N --key FILE`',
+        '`muster token new --expect N --operator-key FILE`',
       )
       const configured = linesOf(change)
       expect(configured).toContain('Correct `expect` in the configuration of all machines')

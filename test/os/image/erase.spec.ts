@@ -1,4 +1,4 @@
-// Proves that `muster reset --level erase` leaves nothing on the disk: the initrd overwrites every partition, the
+// Proves that `muster machine reset --level erase` leaves nothing on the disk: the initrd overwrites every partition, the
 // configuration behind the data, so that a power loss only delays it. Plain files are the disk and its partitions.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'

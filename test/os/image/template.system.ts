@@ -35,7 +35,7 @@ beforeEach(async () => {
   const flags = [
     '--base',
     await smallBase(root),
-    '--key',
+    '--signing-key',
     at('key'),
     '--config',
     at('site.yaml'),

@@ -118,7 +118,7 @@ async function takenByOthers(): Promise<MachineContent> {
   return machine.content
 }
 
-/** What the boot after `muster reset --level reinstall` does. */
+/** What the boot after `muster machine reset --level reinstall` does. */
 async function eraseByReset(machine: MemoryMachine): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'muster-erase-'))
   // Closed, a disk in memory forgets what a power cut could leave of its writes.

@@ -47,7 +47,7 @@ function sourceOf({ manifest, manifestBytes, files }: FakeImage): readonly strin
   }
   mkdirSync(at(manifest.version), { recursive: true })
   for (const [name, bytes] of Object.entries(all)) writeFileSync(at(`${manifest.version}/${name}`), bytes)
-  return ['--source', `dir:${at(manifest.version)}`, '--key', at('key.pem'), '--root', machine.root]
+  return ['--source', `dir:${at(manifest.version)}`, '--verify-key', at('key.pem'), '--root', machine.root]
 }
 
 function install(from: FakeImage, flags: readonly string[] = [], config = 'hostname: here') {

@@ -103,7 +103,7 @@ export class ApiAddressController implements Controller {
         'false',
         'NotInCertificate',
         message,
-        `Run \`muster spec set 'k3s.tlsSan=[${names}]' --key FILE\`.`,
+        `Run \`muster spec set 'k3s.tlsSan=[${names}]' --operator-key FILE\`.`,
       )
     }
     if (this.#blocker !== undefined && conflicts.includes(this.#blocker.reason))

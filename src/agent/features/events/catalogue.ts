@@ -256,12 +256,12 @@ export const eventCatalogue = {
     isLogged: true,
     meaning: 'The node cannot fetch or install what is rolled out.',
   },
-  Leaving: { scope: 'node', level: 'info', isLogged: true, meaning: '`muster leave` ran on the node.' },
+  Leaving: { scope: 'node', level: 'info', isLogged: true, meaning: '`muster node leave` ran on the node.' },
   Staying: {
     scope: 'node',
     level: 'info',
     isLogged: true,
-    meaning: '`muster leave --cancel` ran on the node.',
+    meaning: '`muster node leave --cancel` ran on the node.',
   },
   VolumeBackupFailed: {
     scope: 'node',

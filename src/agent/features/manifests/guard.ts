@@ -101,7 +101,7 @@ function conditionOf(verdicts: ReadonlyMap<string, Verdict>): ConditionDraft {
       'false',
       'DiffersFromCluster',
       'because the cluster has another version, which may be newer',
-      'Roll out the right version with `muster config apply --site FILE`. If the configuration does not write the file, update or delete its `.withheld` copy on this node.',
+      'Roll out the right version with `muster config apply --file FILE`. If the configuration does not write the file, update or delete its `.withheld` copy on this node.',
     ],
     ['unknown', 'Unverified', 'until the Kubernetes API responds', ''],
   ] as const

@@ -11,7 +11,7 @@ export function witnessFeature({ distribution, glance, logger }: Context): Featu
   const own = membersById(membership).get(membership.self)
   if (own === undefined || !isWitness(own.record)) {
     const message =
-      'the role witness does not apply, because this node already is a server with an API. To apply it, reset the machine with `muster reset --level factory` (docs/guides/nodes.md)'
+      'the role witness does not apply, because this node already is a server with an API. To apply it, reset the machine with `muster machine reset --level factory` (docs/guides/nodes.md)'
     logger.warn({ reason: 'WitnessDeferred' }, message)
     return {}
   }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# erase.sh DISK [KEYS-ONLY] (for example sda): overwrites a whole disk, for `muster reset --level erase`. Nothing on it is mounted but
+# erase.sh DISK [KEYS-ONLY] (for example sda): overwrites a whole disk, for `muster machine reset --level erase`. Nothing on it is mounted but
 # the image, which is no longer needed: this script and its shell are in memory. The config partition, which holds the
 # request, is erased after the data, so the next boot resumes if power is lost before then.
 #

@@ -346,7 +346,7 @@ erase_data_disks() {
   done
 }
 
-# `muster reset --level erase`. The machine powers off only if the disk is empty. Otherwise it stays on and warns.
+# `muster machine reset --level erase`. The machine powers off only if the disk is empty. Otherwise it stays on and warns.
 erase() {
   unerased=''
   erase_data_disks

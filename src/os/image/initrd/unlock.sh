@@ -181,9 +181,9 @@ instructions() {
   fi
   node=$(items 'node:[a-z0-9.-]+' | head -n 1 | cut -d: -f2)
   echo "To get its recovery key, ask any other node of the site:"
-  echo "  muster recovery-key ${node:-NODE} --key KEY"
+  echo "  muster recovery-key ${node:-NODE} --operator-key KEY"
   echo "If none is running, use the code for your operator key:"
-  echo "  muster recovery-key --code 'CODE' --key KEY"
+  echo "  muster recovery-key --code 'CODE' --operator-key KEY"
   for item in $(items 'code:[0-9a-f]{12}:[0-9A-Z]{103}'); do
     printf '\nCode for the operator key %s:\n' "$(echo "$item" | cut -d: -f2)"
     echo "${item##*:}" | sed 's/......../& /g; s/^\(.\{63\}\)/\1\n  /; s/^/  /'
