@@ -13,6 +13,9 @@ const removals: readonly RegExp[] = [
   /^command upgrade: --(max-unavailable|window|check|without|include)=/,
   // These upgraded nodes of 0.1.0.
   /^command (upgrade|rollout start): --ssh-key=/,
+  /^type (ClientEvent: .*legacy-upgrade|ImageRolloutOptions: \.ssh(Key|User))|: ERR_OLDER_/,
+  // Every site below level 5 gets ERR_SITE_LEVEL instead.
+  /: ERR_((CHANNEL|CONFIG|ROLLOUT|WINDOW)_LEVEL|BACKUP_UNSUPPORTED|SITE_MIXED)$/,
 ]
 
 const taught = readFileSync(join(import.meta.dirname, 'fixtures/taught-by-0.5.0.txt'), 'utf8')

@@ -1,11 +1,13 @@
 // One of the two hosts in chunks.ts: `chunks-host.ts INDEX`. It answers each JSON line with another.
-import { createWriteStream } from 'node:fs'
+import { createReadStream, createWriteStream } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createNetwork } from '../../src/adapters/libp2p/index.ts'
 import { ChunkFetcher } from '../../src/agent/chunk-fetcher.ts'
-import { indexFile, ServedFiles } from '../../src/system/served-files.ts'
+import { fileChunkBytes, indexOf } from '../../src/system/chunk-index.ts'
+import { readPart } from '../../src/system/files.ts'
+import { sha256 } from '../../src/system/sha256.ts'
 import { settleHeap } from '../../src/system/small-heap.ts'
 import { realTime } from '../../src/system/time.ts'
 import { secretNamed } from '../../test/support/ports/network-suite.ts'
@@ -34,8 +36,8 @@ const networks = await Promise.all(
   ),
 )
 const [network, peer] = [networks[index]!, networks[1 - index]!.self]
-const files = new ServedFiles()
-network.chunks.serve((chunk) => files.readChunk(chunk))
+const served = new Map<string, () => Promise<Uint8Array>>()
+network.chunks.serve(async (chunk) => served.get(chunk)?.())
 network.site.serve(async (request) => request)
 network.setDoor({ banned: [], members: networks.map(({ self }) => self).toSorted() })
 await network.start(() => undefined)
@@ -43,13 +45,24 @@ while (!network.peers().some(({ connected }) => connected)) await sleep(50)
 
 for await (const line of createInterface({ input: process.stdin })) {
   const { path, id } = JSON.parse(line) as { readonly path: string; readonly id?: string }
-  console.log(
-    JSON.stringify(
-      id === undefined ? { id: files.add(path, await indexFile(path)) } : await fetchFile(id, path),
-    ),
-  )
+  console.log(JSON.stringify(id === undefined ? { id: await serveFile(path) } : await fetchFile(id, path)))
 }
 process.exit(0)
+
+/** Serves a file as a node serves a backup, by an index of its chunks. Returns the id of the index. */
+async function serveFile(path: string): Promise<string> {
+  const chunks: string[] = []
+  for await (const bytes of createReadStream(path, {
+    highWaterMark: fileChunkBytes,
+  }) as AsyncIterable<Buffer>) {
+    const [id, offset] = [sha256(bytes), chunks.length * fileChunkBytes]
+    chunks.push(id)
+    served.set(id, () => readPart(path, offset, fileChunkBytes))
+  }
+  const list = indexOf(chunks)
+  served.set(sha256(list), async () => list)
+  return sha256(list)
+}
 
 /** Also reports the slowest request, of two round trips, on the connection that the transfer shares with gossip. */
 async function fetchFile(id: string, path: string): Promise<{ readonly linkMs: number }> {

@@ -46,11 +46,16 @@ export const mutants: readonly Mutant[] = [
     'false',
   ]),
   mutant('folder-follows-interrupted-changes', 'folder', ['cli/site-updates', 'newToken ?? []', '[]']),
-  mutant('interrupted-rekey-keeps-the-token', 'token', [
-    'client/recovery/intent',
-    'shown.level >= 4',
-    'false',
-  ]),
+  mutant(
+    'interrupted-rekey-keeps-the-token',
+    'token',
+    ['client/recovery/intent', 'const next = rotatesToken', 'const next = false'],
+    [
+      'client/recovery/intent',
+      'token: next?.token',
+      "token: (await (await import('../access.ts')).rotateToken(session)).token",
+    ],
+  ),
   mutant('interrupted-token-rotation', 'way in', ['client/admission', 'session.onToken?.(', 'void (']),
   mutant(
     'lost-site-trusts-the-removed-key',

@@ -35,7 +35,7 @@ export interface AppItem {
   readonly running: AppVersion | null
   /** What a rollback goes to. */
   readonly previous: AppVersion | null
-  /** Digest of the site's values and secrets for the wanted version. Omitted before 0.5.0. */
+  /** Digest of the site's values and secrets for the wanted version. */
   readonly settings?: string | undefined
   /** Whether the latest request is a rollback. */
   readonly isRollback: boolean
@@ -51,7 +51,7 @@ export interface AppItem {
 export interface AppList extends Resource<'AppList'> {
   /** `cache`: no server responds, and this is what the node heard last. */
   readonly source: 'cluster' | 'cache'
-  /** Set while `items` is empty, but a first release is being read or fetched. Omitted before 0.5.0. */
+  /** Set while `items` is empty, but a first release is being read or fetched. */
   readonly isArriving?: boolean
   readonly items: readonly AppItem[]
 }

@@ -7,7 +7,6 @@ import { listed } from '../core/status/phrases.ts'
 import { MusterError } from '../errors/index.ts'
 import { architectureNamed } from '../system/architectures.ts'
 import { imageIdPrefix, isImageSet } from '../system/image-set-id.ts'
-import { imageSetLevel } from './site-architectures.ts'
 
 /** What must be known about an image before it is rolled out. */
 export interface ImageSummary {
@@ -20,7 +19,7 @@ export interface ImageSummary {
 
 /**
  * Refuses an image that some node cannot run, before anything is signed or uploaded. Excluded nodes do not
- * count. Throws ERR_SITE_SKEW, ERR_SITE_MIXED, ERR_SITE_ARCHITECTURE, ERR_SITE_NEWER, ERR_SITE_ROOM.
+ * count. Throws ERR_SITE_SKEW, ERR_SITE_ARCHITECTURE, ERR_SITE_NEWER, ERR_SITE_ROOM.
  */
 export function checkImage(
   { release, architecture, rootBytes }: ImageSummary,
@@ -43,9 +42,6 @@ export function checkImage(
     throw new MusterError(code, { detail: detail(listed(names)), name: names[0] ?? '' })
   }
   const isSet = isImageSet(release.id)
-  const older = targets.filter(({ arch, level }) => isSet && arch !== '' && level < imageSetLevel)
-  if (older.length > 0)
-    throw new MusterError('ERR_SITE_MIXED', { names: listed(older.map(({ name }) => name)) })
   refuse(
     'ERR_SITE_ARCHITECTURE',
     ({ arch }) => !isSet && arch !== '' && architectureNamed(arch) !== architecture,

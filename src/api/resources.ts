@@ -30,7 +30,7 @@ export interface ResourceList<Kind extends string, Item> extends Resource<Kind> 
   readonly items: readonly Item[]
 }
 
-/** `since` as an ISO 8601 date, by the node's wall clock. muster 0.1.0 omits it. */
+/** `since` as an ISO 8601 date, by the node's wall clock. */
 interface Dated {
   readonly sinceTime?: string
 }
@@ -296,13 +296,13 @@ export interface WhyResource extends Resource<'Why'> {
 
 /** What a signer needs to build on a request that no plan has applied yet. */
 interface WithPending {
-  /** That request, in the form of `SignedRequestBody.signed`. Omitted if there is none, and before 0.3.0. */
+  /** That request, in the form of `SignedRequestBody.signed`. Omitted if there is none. */
   readonly pending?: string
 }
 
 /** The spec of the latest plan or, before the first plan, of this node's configuration. */
 export interface SpecResource extends Resource<'Spec'>, WithPending {
-  /** Protocol level of the plan. Omitted before 0.3.0. */
+  /** Protocol level of the plan. */
   readonly level?: number
   readonly source: 'plan' | 'configuration'
   readonly networkId: string
@@ -347,9 +347,9 @@ export interface AccessResource extends Resource<'Access'>, WithPending {
   readonly applied: number
   /** The public operator keys. */
   readonly operators: readonly string[]
-  /** Removed keys, and the digests of rotated secrets. Omitted before 0.4.0. */
+  /** Removed keys, and the digests of rotated secrets. */
   readonly revoked?: Revoked
-  /** The key in the token, which new nodes trust. Omitted before 0.3.0. */
+  /** The key in the token, which new nodes trust. */
   readonly tokenKey?: string
   /** Digest of the network secret; empty if it was never rotated. */
   readonly secret: string
@@ -364,7 +364,7 @@ export interface AccessResource extends Resource<'Access'>, WithPending {
   readonly banned: readonly {
     readonly nodeId: NodeId
     readonly name: string
-    /** Its addresses that the responding node blocks. Omitted before 0.3.0. */
+    /** Its addresses that the responding node blocks. */
     readonly addresses?: readonly string[]
   }[]
   readonly vouchers: readonly {
@@ -388,7 +388,7 @@ export interface RolloutItem {
   readonly arch: string
   /** Version of muster; empty if the node has not been heard from. */
   readonly version: string
-  /** The highest protocol level that it supports. Rollouts need level 2. */
+  /** The highest protocol level that it supports. */
   readonly level: number
   readonly k3sVersion: string
   /** The image that it runs; null if it runs none, or its muster is too old to report it. */
@@ -519,7 +519,6 @@ export interface RecoveryResource extends ResourceList<'Recovery', RecoveryNode>
   readonly level: number
   readonly voters: readonly NodeId[]
   readonly operators: readonly string[]
-  /** Omitted before 0.4.0. */
   readonly revoked?: Revoked
   /** Includes pending bans. */
   readonly banned: readonly NodeId[]
@@ -545,7 +544,6 @@ export interface RecoveryResource extends ResourceList<'Recovery', RecoveryNode>
   readonly rivals: readonly {
     readonly history: string
     readonly banned: readonly NodeId[]
-    /** These three are omitted before 0.4.0. */
     readonly operators?: readonly string[]
     readonly secret?: string
     readonly revoked?: Revoked
@@ -608,7 +606,7 @@ export interface SignedRequestBody {
   readonly signed: string
   /** For a token rotation: the new secret, 32 bytes in hexadecimal. */
   readonly secret?: string
-  /** Signed `admit` requests, written like `signed`, that are taken together with it. From level 4 on. */
+  /** Signed `admit` requests, written like `signed`, that are taken together with it. */
   readonly tickets?: readonly string[]
   /** Ban nodes even if the cluster loses quorum. */
   readonly force?: boolean

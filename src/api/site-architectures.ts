@@ -4,9 +4,6 @@ import { architectureNamed } from '../system/architectures.ts'
 import { imageIdPrefix } from '../system/image-set-id.ts'
 import type { RolloutItem, RolloutResource } from './resources.ts'
 
-/** The first protocol level whose nodes understand image sets. */
-export const imageSetLevel = 3
-
 /** Whether a rollout needs an image set. The responding node always counts, because it stages the image for the others. */
 export function isMixed(items: readonly RolloutItem[], without: readonly NodeId[]): boolean {
   const involved = items.filter(
@@ -15,10 +12,10 @@ export function isMixed(items: readonly RolloutItem[], without: readonly NodeId[
   return new Set(involved.flatMap(({ arch }) => architectureNamed(arch) ?? [])).size > 1
 }
 
-/** As `isMixed`, or an offline node's architecture is unknown and the cluster understands image sets. */
-export function mayBeMixed({ items, level }: RolloutResource, without: readonly NodeId[]): boolean {
+/** As `isMixed`, or an offline node's architecture is unknown. */
+export function mayBeMixed({ items }: RolloutResource, without: readonly NodeId[]): boolean {
   const hasUnknown = items.some(({ nodeId, arch }) => arch === '' && !without.includes(nodeId))
-  return isMixed(items, without) || (hasUnknown && level >= imageSetLevel)
+  return isMixed(items, without) || hasUnknown
 }
 
 /** Whether a node runs a release, or its own image of an image set. */

@@ -110,7 +110,7 @@ export interface SiteNode {
   readonly health: 'ready' | 'degraded' | 'waiting' | 'unknown'
   /**
    * `current`: it has reported recently. `pending`: it has not been asked yet. `silent`: it is offline, or does not respond.
-   * `unsupported`: it is online, but its muster is older than 0.3.0 and makes no reports. `refused`: it reports only to
+   * `unsupported`: it is online, but does not serve reports. `refused`: it reports only to
    * members of its cluster, and does not count the responding node as one.
    */
   readonly knowledge: 'current' | 'pending' | 'silent' | 'unsupported' | 'refused'

@@ -6,7 +6,7 @@ import { compareVersions } from '../core/model/version.ts'
 import { MusterError } from '../errors/index.ts'
 import { appLimits } from './limits.ts'
 import { type AppRecord, isChanging, mayRepeat, rollbackTarget } from './record.ts'
-import { type AppRelease, partOptions, refused, type Verifier } from './release.ts'
+import { type AppRelease, refused, type Verifier } from './release.ts'
 import type { AppRequest, SignedAppRequest, Submission } from './request.ts'
 
 /** What decides whether a site accepts a submission. */
@@ -14,7 +14,6 @@ export interface Authority {
   readonly networkId: Hash
   readonly history: string
   readonly operators: readonly string[]
-  readonly level: number
   readonly records: readonly AppRecord[]
   /** The highest serial that this server has seen for an application. A restore of etcd does not lower it. */
   readonly highestSerial: (name: string) => number
@@ -26,8 +25,6 @@ export function admit(submission: Submission, release: AppRelease | undefined, s
   const next =
     submission.kind === 'request' ? requested(submission, release, site) : delegated(release!, site)
   if (release !== undefined) checkPlace(next, release, site.records)
-  if (site.level < 5 && release?.parts.some((part) => partOptions.some((name) => part[name])))
-    throw refused('the options of its parts need muster 0.5.0 on every node')
   if (isChanging(next.step)) throw new MusterError('ERR_APP_BUSY', { name: next.name })
   const isRollback = submission.kind === 'request' && submission.request.action.kind === 'rollback'
   return {

@@ -30,7 +30,7 @@ export interface AppBlob {
   readonly list: Hash
 }
 
-/** The options of a part in app.yaml. Each is true or absent, and a release with any of them needs level 5. */
+/** The options of a part in app.yaml. Each is true or absent. */
 export const partOptions = [
   'skipsWait',
   'skipsHooks',

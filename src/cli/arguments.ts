@@ -191,9 +191,9 @@ function checkWords(command: Command, words: readonly string[], commands: readon
     // `npm run lab -- down`
     const beside = [...command.path.slice(0, -1), surplus].join(' ')
     const isMeant = commands.some(({ path }) => path.join(' ') === beside)
-    const advice = isMeant
-      ? `; did you mean \`muster ${beside}\`?`
-      : insteadOf([...command.path, surplus].join(' '))
+    const advice =
+      insteadOf([...command.path, surplus].join(' ')) ||
+      (isMeant ? `; did you mean \`muster ${beside}\`?` : '')
     throw usage(`\`${name}\` does not take '${surplus}'${advice}`)
   }
   const blank = words.includes('') ? (expected[words.indexOf('')] ?? expected.at(-1)) : undefined

@@ -11,9 +11,7 @@ export async function mergeSiteKubeconfig(invocation: Invocation, kubeconfig: st
   const { environment, stderr } = invocation.terminal
   const client = await clientOf(invocation)
   const { networkId } = await client.spec(optionsOf(invocation))
-  // muster 0.1.0 does not report its token.
-  const token = await client.token(optionsOf(invocation)).catch(() => undefined)
-  invocation.signal.throwIfAborted()
+  const token = await client.token(optionsOf(invocation))
   const { site } = invocation
   if (site !== undefined && (networkOfFolder(site) ?? networkId) !== networkId)
     throw new MusterError('ERR_SITE_CLUSTER', {

@@ -51,7 +51,7 @@ export async function confirmSigning(
   const { stdin, stderr } = terminal
   const discards = ['restore', 'recover', 'rekey', 'heal', 'volume'].includes(action)
   if (host === undefined && !discards) return true
-  // muster 0.1.0 does not report its token, which has the name.
+  // The name is only for orientation, so the review goes on without it.
   const name = await nameOfSite().catch(() => '')
   const { printable } = await import('../client/review.ts')
   stderr.write(name === '' ? text : `Site:        ${printable(name)}\n${text}`)

@@ -78,11 +78,10 @@ export const peerColumns: readonly Column<PeerItem>[] = [
 ]
 
 /** The overlay's path, or the link's before the peer is in the overlay. */
-function pathText({ connected, overlay, overlayPath, linkPath }: PeerItem): string {
+function pathText({ overlay, overlayPath, linkPath }: PeerItem): string {
   if (overlayPath !== undefined)
     return `${kindText(overlayPath)}${overlayPath.transport === 'tcp' ? ' (TCP)' : ''}`
-  // An agent of 0.2.0 reports no paths.
-  if (overlay !== undefined && connected === (linkPath !== undefined)) return 'none'
+  if (overlay !== undefined) return 'none'
   return linkPath === undefined ? '' : kindText(linkPath)
 }
 

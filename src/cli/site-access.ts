@@ -11,7 +11,7 @@ const passphrases = new WeakMap<object, Map<string, string>>()
 
 /** The way to the site of this folder, for a command that names no other agent. `--host` may name one of its nodes. */
 export async function siteSocketOf(invocation: Invocation): Promise<SiteSocket | undefined> {
-  const { site, host, command, flags } = invocation
+  const { site, host, command } = invocation
   if (site === undefined || command.subject !== 'agent' || !isForSite(invocation)) return undefined
   return openSiteSocket(invocation, site, host && nodeNameOf(host))
 }

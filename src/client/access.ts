@@ -21,6 +21,7 @@ import { namedNode, reviewNodes } from './review.ts'
 import { conflict, requireOperator, type Session } from './session.ts'
 import type { ChangeResult, NamedNode, VoucherOptions } from './types.ts'
 import { warnOfStranding } from './volumes.ts'
+import { requireLevel } from './site-level.ts'
 
 // The use cases that decide who belongs to the cluster. Each reads the settings, signs, submits, and waits for the plan.
 
@@ -35,7 +36,7 @@ export async function admit(session: Session, names: readonly string[]): Promise
   )
   await reviewNodes(session, 'admit', nodes)
   const tickets = await ticketsFor(key, current, nodes)
-  if (tickets.length > 0) await submitWithTickets(session, current, tickets.at(-1)!, tickets.slice(0, -1))
+  if (tickets.length > 0) await submitWithTickets(session, tickets.at(-1)!, tickets.slice(0, -1))
   for (const node of nodes) session.emit({ type: 'admitted', node })
   if (!(await isTokenKey(key, current)))
     session.warn(
@@ -119,7 +120,7 @@ export async function setAdmission(
   const { key, current } = await begin(session)
   // The new join tickets replace those of the nodes, and a new node trusts only nodes that its token's key admitted.
   const isOtherKey = admission !== 'open' && !(await isTokenKey(key, current))
-  if (isOtherKey && !(takesOver && current.level >= 5))
+  if (isOtherKey && !takesOver)
     throw new MusterError('ERR_NOT_TOKEN_KEY', { key: current.tokenKey?.slice(0, 12) ?? '' })
   const tickets = await ticketsOfMembers(session, { ...current, admission })
   const result = await changeAccess(session, key, current, { admission }, { tickets })
@@ -179,8 +180,7 @@ export async function removeOperatorKey(session: Session, wanted: string): Promi
   // A mistyped `operator add` leaves a key that nobody has. Only a signature proves that a remaining key exists.
   if (!operators.includes((await key.open(current.operators)).publicKey))
     throw new MusterError('ERR_OPERATOR_SELF', { key: removed.slice(0, 12) })
-  // muster 0.2.0 does not report which key its token names.
-  const wasTokenKey = (current.tokenKey ?? removed) === removed
+  const wasTokenKey = current.tokenKey === removed
   // New nodes do not trust the join tickets that the removed key signed.
   const tickets = wasTokenKey ? await ticketsOfMembers(session, current) : []
   const result = await changeAccess(session, key, current, { operators }, { tickets })
@@ -198,6 +198,7 @@ async function begin(session: Session): Promise<{ key: KeyFile; current: AccessR
   const key = await session.key()
   const current = await session.call('GET /v1/access')
   requireOperator(current)
+  requireLevel(current)
   return { key, current }
 }
 
@@ -243,7 +244,7 @@ async function changeAccess(
 ): Promise<ChangeResult> {
   const request = await accessRequest(key, current, settings, next && { keys: [], secrets: [next.replaces] })
   return withNewToken(session, next, async () => {
-    await submitWithTickets(session, current, { ...request, ...(next && { secret: next.secret }) }, tickets)
+    await submitWithTickets(session, { ...request, ...(next && { secret: next.secret }) }, tickets)
     return untilApplied(session, current, settings)
   })
 }

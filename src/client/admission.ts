@@ -50,7 +50,7 @@ export async function banRequest(
     kind: 'ban',
     ...about(current),
     subjects: Object.keys(addresses).toSorted(),
-    ...(current.level > 2 ? { addresses } : {}),
+    addresses,
   })
   return isForced ? { ...request, force: true } : request
 }
@@ -98,23 +98,23 @@ async function revokesOf(
   own: Revoked | undefined,
 ): Promise<Pick<AccessStatement, 'revokes'>> {
   const all = [(await ownPending(key, current))?.revokes, own].flatMap((one) => one ?? [])
-  if (!(current.level >= 4) || all.length === 0) return {}
+  if (all.length === 0) return {}
   const keys = [...new Set(all.flatMap((one) => one.keys))]
   return {
     revokes: { keys, secrets: [...new Set(all.flatMap((one) => one.secrets))].slice(-revokedSecretsMax) },
   }
 }
 
-/** Submits a request together with join tickets, so that an interruption cannot separate them. Older nodes take one at a time. */
+/** Submits a request together with join tickets, so that an interruption cannot separate them. */
 export async function submitWithTickets(
   session: Session,
-  { level }: Pick<AccessResource, 'level'>,
   request: SignedRequestBody,
   tickets: readonly SignedRequestBody[],
 ): Promise<void> {
-  if (level >= 4 && tickets.length > 0)
-    await session.submit({ ...request, tickets: tickets.map((one) => one.signed) })
-  else for (const each of [...tickets, request]) await session.submit(each)
+  await session.submit({
+    ...request,
+    ...(tickets.length > 0 && { tickets: tickets.map((one) => one.signed) }),
+  })
 }
 
 /** A new secret of the network in hexadecimal, its digest, the token that has it, and the digest that it replaces. */

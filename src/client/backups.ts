@@ -43,7 +43,7 @@ export interface OpenedBackup {
 
 /** The backups of the connected node and of all that it can reach, the newest first. */
 export function listBackups(session: Session): Promise<BackupList> {
-  return session.call('GET /v1/backups').catch(explainOldAgent)
+  return session.call('GET /v1/backups')
 }
 
 /** Has a server take a backup now. Throws ERR_BACKUP_FAILED. */
@@ -63,7 +63,7 @@ export async function uploadBackup(session: Session, path: string): Promise<stri
   await callRoute(socket, 'POST /v1/backups/import', upload, { signal, timeoutMs: silenceMs }).catch(
     (error: unknown) => {
       signal.throwIfAborted()
-      return explainOldAgent(error)
+      throw error
     },
   )
   return id
@@ -192,18 +192,12 @@ export async function* linesOf<
     }
   } catch (error) {
     signal.throwIfAborted()
-    explainOldAgent(error)
+    throw error
   } finally {
     clearTimeout(silence)
     ending.abort()
   }
   signal.throwIfAborted()
-}
-
-export function explainOldAgent(error: unknown): never {
-  const isUnknownRoute =
-    hasCode(error, 'ERR_USAGE') && /has no (route|\/v1\/)|^no POST /.test((error as Error).message)
-  throw isUnknownRoute ? new MusterError('ERR_BACKUP_UNSUPPORTED') : error
 }
 
 export function unreachable({ socket }: Session): MusterError {

@@ -205,8 +205,7 @@ export class MusterClient {
 
   /** Every node with its conditions, load and paths, as the client's node sees them. */
   async site(options?: RequestOptions): Promise<SiteResource> {
-    const { explainOlderAgent } = await import('./site.ts')
-    return this.#session(options).call('GET /v1/site').catch(explainOlderAgent)
+    return this.#session(options).call('GET /v1/site')
   }
 
   /** Yields the site after every change. After a lost connection, it reports `unreachable` and reconnects. */
@@ -217,8 +216,7 @@ export class MusterClient {
 
   /** The events of all nodes, oldest first. */
   async events(query: EventQuery = {}, options?: RequestOptions): Promise<EventList> {
-    const { explainOlderAgent } = await import('./site.ts')
-    return this.#session(options).call('GET /v1/events', query).catch(explainOlderAgent)
+    return this.#session(options).call('GET /v1/events', query)
   }
 
   /** Yields the events so far, then each new batch; none twice, also across reconnects. Late ones have an earlier `time`. */
@@ -229,8 +227,7 @@ export class MusterClient {
 
   /** The latest plans, and how each differs from the one before. */
   async plans(options?: RequestOptions): Promise<PlanHistory> {
-    const { explainOlderAgent } = await import('./site.ts')
-    return this.#session(options).call('GET /v1/plans').catch(explainOlderAgent)
+    return this.#session(options).call('GET /v1/plans')
   }
 
   /** Writes the status, events, logs, plans and configuration of all nodes to a `.tar.gz` file, without secrets. */

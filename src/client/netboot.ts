@@ -2,7 +2,7 @@ import { callRoute } from '../api/call.ts'
 import { netbootLimits } from '../api/netboot-limits.ts'
 import type { NetbootResource, NetbootTerms } from '../api/netboot-resources.ts'
 import { signRequest } from '../components/keys.ts'
-import { hasCode, MusterError, usage } from '../errors/index.ts'
+import { usage } from '../errors/index.ts'
 import { createVoucher } from './access.ts'
 import type { Session } from './session.ts'
 import { requireOperator } from './session.ts'
@@ -32,13 +32,7 @@ function normalMac(text: string): string {
 }
 
 export function netbootStatus(session: Session): Promise<NetbootResource> {
-  return session.call('GET /v1/netboot').catch((error: unknown) => {
-    if (!hasCode(error, 'ERR_USAGE')) throw error
-    throw new MusterError('ERR_NETBOOT', {
-      detail: 'this node runs muster 0.2.0 or older',
-      remedy: 'Upgrade it first.',
-    })
-  })
+  return session.call('GET /v1/netboot')
 }
 
 export async function openNetboot(session: Session, options: NetbootOptions): Promise<NetbootResource> {

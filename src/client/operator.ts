@@ -46,7 +46,7 @@ export interface NetworkOptions {
   readonly relays?: readonly RelayAddress[]
   readonly bootstrap?: BootstrapSetting
   readonly controlPlane?: number
-  /** Write the token in its compact form, which muster 0.1.0 cannot read. */
+  /** Write the token in its compact form. */
   readonly isShort?: boolean
 }
 
@@ -151,7 +151,7 @@ export function withoutRequest(
 interface Operators {
   /** The key that the cluster was bootstrapped with; `none` if it has none. */
   readonly operatorKey: string
-  /** All keys that may sign. muster 0.2.0 omits this: then only `operatorKey` may. */
+  /** All keys that may sign. Default: only `operatorKey`. */
   readonly operators?: readonly string[]
 }
 

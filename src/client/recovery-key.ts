@@ -1,6 +1,6 @@
 import { openRecoveryCode, parseOperatorKey } from '../components/backup-reading.ts'
 import { nodeNamed } from '../core/model/recovery-record.ts'
-import { hasCode, MusterError } from '../errors/index.ts'
+import { MusterError } from '../errors/index.ts'
 import { openBackup } from './backups.ts'
 import { readOperatorKey } from './operator.ts'
 import type { Session } from './session.ts'
@@ -28,11 +28,7 @@ async function codesOf(
   { node, backup }: Extract<RecoveryKeySource, { node: string }>,
 ): Promise<Readonly<Record<string, string>>> {
   if (backup === undefined) {
-    const { codes } = await session.call('GET /v1/recovery-key', { node }).catch((error: unknown) => {
-      throw hasCode(error, 'ERR_USAGE')
-        ? unavailable('this node runs muster 0.2.0 or older: ask another one')
-        : error
-    })
+    const { codes } = await session.call('GET /v1/recovery-key', { node })
     return codes
   }
   const { plan, recoveryKeys } = await openBackup(session, { path: backup })

@@ -15,19 +15,19 @@ export interface ReportedSettings {
   /** The newest ones: those of the pending request, if there is one. */
   readonly settings: Settings
   readonly clusterId: string
-  readonly level?: number | undefined
   readonly isPending: boolean
   /** The pending request with its signature, in hexadecimal. */
   readonly pending?: string | undefined
 }
 
 /**
- * The `bases` that bind a request to the reported settings. Undefined if it cannot be bound: the cluster is below level 3, or
- * a request is pending that this key has not signed and bound. Then the operator must see what is repeated.
+ * The `bases` that bind a request to the reported settings. Undefined if it cannot be bound: a request
+ * is pending that this key has not signed and bound. Then the operator must see what is repeated.
  */
 export function basesOf(reported: ReportedSettings, privateKeyText: string): readonly Hash[] | undefined {
-  const { settings, clusterId, level = 1, isPending } = reported
-  if (level < 3) return undefined
+  const { settings, clusterId, isPending } = reported
+  // Before the first plan, there are no settings to bind to.
+  if (clusterId === '') return undefined
   // The client shows control characters as `?`. A digest of such settings would never match, and they could never change.
   if (JSON.stringify(valuesOf(settings)).includes('?')) return undefined
   const own = settingsDigest(settings, { digest })

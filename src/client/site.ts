@@ -1,4 +1,4 @@
-import { AgentError, streamRoute } from '../api/call.ts'
+import { streamRoute } from '../api/call.ts'
 import type { EventList, EventQuery, SiteResource } from '../api/site-resources.ts'
 import { MusterError } from '../errors/index.ts'
 import type { Session } from './session.ts'
@@ -9,14 +9,6 @@ const silenceMs = 35_000
 
 /** Ids that a stream remembers, to drop what an agent repeats after its restart. More than an agent keeps. */
 const rememberedMax = 50_000
-
-/** Explains the failure of an agent that is too old to have these routes. */
-export function explainOlderAgent(error: unknown): never {
-  const isOlder = error instanceof AgentError && /^the agent has no (route|\/v1\/)/.test(error.message)
-  throw isOlder ? new MusterError('ERR_USAGE', { detail: olderAgent }) : error
-}
-
-const olderAgent = 'this node runs a muster older than 0.3.0, which cannot show the site: use a newer node'
 
 export function watchSite(session: Session): AsyncGenerator<SiteResource> {
   return reconnecting(session, () =>
@@ -57,8 +49,6 @@ async function* untilSilent<Line>(
       yield line
       timer = setTimeout(() => silence.abort(), silenceMs)
     }
-  } catch (error) {
-    explainOlderAgent(error)
   } finally {
     clearTimeout(timer)
   }

@@ -18,6 +18,7 @@ import { newestSerial, specRequest } from './operator.ts'
 import { conflict, requireOperator, type Session } from './session.ts'
 import { type SpecChange, specChanges, withSettings } from './spec-changes.ts'
 import type { SpecOptions, SpecResult } from './types.ts'
+import { requireLevel } from './site-level.ts'
 
 /** How long to wait for the plan that applies a change. */
 const appliedWithinMs = 5_000
@@ -79,7 +80,10 @@ async function changeSpec(
     if (reported !== undefined && changes.length === 0)
       return { changes: reported, applied: true, generation }
     const isToSign = changes.length > 0 && !dryRun
-    if (isToSign) requireOperator(current)
+    if (isToSign) {
+      requireOperator(current)
+      requireLevel(current)
+    }
     const key = isToSign ? await session.key() : undefined
     reported ??= report(session, changes, wanted)
     if (key === undefined) return { changes: reported, applied: false, generation }

@@ -6,7 +6,6 @@ import { shortId } from '../core/model/ids.ts'
 import { errorText, MusterError } from '../errors/index.ts'
 import { tarBytes, tarEnd } from '../system/tar.ts'
 import type { Session } from './session.ts'
-import { explainOlderAgent } from './site.ts'
 import type { SupportResult } from './types.ts'
 
 const parallelMax = 4
@@ -22,13 +21,13 @@ const fileNames = {
 const reasons: Readonly<Record<SupportResource['knowledge'], string>> = {
   current: '',
   silent: 'it is unreachable, or did not respond',
-  unsupported: 'its muster is older than 0.3.0',
+  unsupported: 'it does not serve reports',
   refused: 'it reports only to members of its cluster',
 }
 
 /** Writes the support bundle of a site as a compressed tar archive. Throws ERR_SUPPORT_WRITE. */
 export async function saveSupport(session: Session, path: string): Promise<SupportResult> {
-  const events = await session.call('GET /v1/events', { limit: 5_000 }).catch(explainOlderAgent)
+  const events = await session.call('GET /v1/events', { limit: 5_000 })
   const site = await session.call('GET /v1/site')
   const json = (value: object): string => `${JSON.stringify(value, undefined, 1)}\n`
   const lines = events.items.map(({ time, level, code, message }) => `${time} ${level} ${code}: ${message}\n`)

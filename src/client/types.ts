@@ -101,8 +101,6 @@ export type ClientEvent =
   | { readonly type: 'recovering'; readonly message: string }
   /** A rekey, a restore or a heal has replaced the network token. It is a secret. */
   | { readonly type: 'token-rotated'; readonly token: string }
-  /** A step of the upgrade of nodes that run muster 0.1.0. */
-  | { readonly type: 'legacy-upgrade'; readonly message: string }
   /** The signed rollout request is about to be sent. Before this event, an abort leaves the rollout as it was. */
   | { readonly type: 'rollout-submitting' }
   /** The cluster has the request. `isNew` is false if the same rollout had been requested before. */
@@ -364,17 +362,13 @@ export interface RolloutOptions extends StrategyOptions, WaitOptions {
   readonly wait?: boolean | undefined
 }
 
-/** Options of `rollOutImage`. The two SSH options matter only while nodes run muster 0.1.0. */
+/** Options of `rollOutImage`. */
 export interface ImageRolloutOptions extends RolloutOptions {
   /**
    * Private image keys in PEM, the present one first. If the nodes trust only a former one, an image that the present one
    * has signed is signed with that for this rollout.
    */
   readonly imageKeys?: readonly string[] | undefined
-  /** Path of the private SSH key for those nodes. */
-  readonly sshKey?: string | undefined
-  /** The user on those nodes, if the client has no `host`. Default: $SUDO_USER, or the current user. */
-  readonly sshUser?: string | undefined
   /** The source is a tag in a registry, and the site also rolls out every newer image that is pushed to it. */
   readonly follow?: boolean | undefined
   /** How often one node checks that tag. Default: every five minutes. */

@@ -22,7 +22,7 @@ import { directoryOf, directoryPattern, nowhere } from '../core/model/volumes.ts
 import { bytesText, formatAge } from '../core/status/phrases.ts'
 import { hasCode, messageOf, MusterError, usage } from '../errors/index.ts'
 import { exists } from '../system/files.ts'
-import { explainOldAgent, linesOf, unreachable } from './backups.ts'
+import { linesOf, unreachable } from './backups.ts'
 import { readOperatorKey } from './operator.ts'
 import { reviewText } from './recovery/review.ts'
 import { namedNode } from './review.ts'
@@ -48,7 +48,7 @@ const signerNotes = {
 }
 
 export async function listVolumeBackups(session: Session, word?: string): Promise<VolumeBackupList> {
-  const list = await session.call('GET /v1/volumes/backups').catch(explain)
+  const list = await session.call('GET /v1/volumes/backups')
   if (word === undefined) return list
   const [wanted] = await claimsOf(session, [word])
   const own = await volumeOf(session, wanted)
@@ -146,17 +146,16 @@ export async function recoverVolumes(
   lost: readonly string[],
   { credentials, backupKey }: VolumeOptions,
 ): Promise<void> {
-  const read = (): Promise<VolumeList | 'unsupported' | undefined> =>
-    session.call('GET /v1/volumes').catch((error: unknown) => {
+  const read = (): Promise<VolumeList | undefined> =>
+    session.call('GET /v1/volumes').catch(() => {
       session.signal.throwIfAborted()
-      return hasCode(error, 'ERR_USAGE') ? 'unsupported' : undefined
+      return undefined
     })
   const list = await session.poll(
     read,
-    (one) => one === 'unsupported' || (one !== undefined && (!one.hasBackups || one.source === 'cluster')),
+    (one) => one !== undefined && (!one.hasBackups || one.source === 'cluster'),
     listMs,
   )
-  if (list === 'unsupported') return
   if (list === undefined || (list.hasBackups && list.source !== 'cluster'))
     session.warn('volumes-unknown', 'this node cannot list the volumes yet: check `muster volume list`')
   else if (!list.hasBackups && list.items.length > 0)
@@ -206,7 +205,7 @@ export async function discardVolume(
   accepted: readonly string[] = [],
 ): Promise<readonly VolumeItem[]> {
   const [claim] = await claimsOf(session, [word])
-  const { items } = await session.call('GET /v1/volumes').catch(explain)
+  const { items } = await session.call('GET /v1/volumes')
   const aside = items.filter(
     (one) => one.state === 'set-aside' && one.claim === claim && one.node === (node ?? one.node),
   )
@@ -429,7 +428,7 @@ async function claimsOf(
   )
   if (named.every((word) => word.includes('/'))) return named
   const known = [
-    ...(await session.call('GET /v1/volumes').catch(explain)).items,
+    ...(await session.call('GET /v1/volumes')).items,
     ...(await listVolumeBackups(session)).items,
   ]
   return named.map((word) => {
@@ -451,26 +450,12 @@ export async function request<R extends VolumeRoute>(
   body: RequestOf<R>,
   onData?: (name: string, data: string) => Promise<void>,
 ): Promise<ResultOf<R>> {
-  try {
-    for await (const line of linesOf(session, route, body) as AsyncIterable<VolumeEvent<ResultOf<R>>>) {
-      if (line.kind === 'Done') return line.result
-      if (line.kind === 'Waiting') session.emit({ type: 'backup-progress', message: line.message })
-      if (line.kind === 'Data') await onData?.(line.name, line.data)
-    }
-  } catch (error) {
-    explain(error)
+  for await (const line of linesOf(session, route, body) as AsyncIterable<VolumeEvent<ResultOf<R>>>) {
+    if (line.kind === 'Done') return line.result
+    if (line.kind === 'Waiting') session.emit({ type: 'backup-progress', message: line.message })
+    if (line.kind === 'Data') await onData?.(line.name, line.data)
   }
   throw unreachable(session)
-}
-
-function explain(error: unknown): never {
-  try {
-    explainOldAgent(error)
-  } catch (cause) {
-    throw hasCode(cause, 'ERR_BACKUP_UNSUPPORTED')
-      ? failed('the muster on this node is too old for that', 'Upgrade it first.')
-      : cause
-  }
 }
 
 function secondsOf(date: Date): number {

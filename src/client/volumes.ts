@@ -3,7 +3,7 @@ import { formatAge } from '../core/status/phrases.ts'
 import { printable } from './review.ts'
 import type { Session } from './session.ts'
 
-// Commands name the volumes that they strand. That never stops one: an agent before 0.4.0 has no list.
+// Commands name the volumes that they strand. That never stops one, even if the list cannot be read.
 
 /** Warns of the volumes on these nodes. */
 export async function warnOfStranding(session: Session, nodes: readonly string[]): Promise<void> {

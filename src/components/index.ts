@@ -79,7 +79,7 @@ import { protocolVersion, version } from '../version.ts'
 import { createDataPlane, type ForwarderInit } from './data-plane.ts'
 import { createKubernetes, type Kubernetes, readNodeFlags } from './kubernetes.ts'
 import { type OpenPublished, publishedImages } from './registry.ts'
-import { isInstalled, safeLevel } from './safe-level.ts'
+import { isInstalled, refuseTrialBelowLevel, safeLevel } from './safe-level.ts'
 import { createServicePorts } from './services.ts'
 import type { VolumePorts } from './volumes.ts'
 
@@ -218,6 +218,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
   }
 
   async function compose(): Promise<Components> {
+    await refuseTrialBelowLevel(root, headerOf(await opened.store.load()))
     await cancelLeave(opened.store, stateDirectory)
     const stored = await opened.store.load()
     requireSameNetwork(stored, keys.networkId, stateDirectory)

@@ -78,11 +78,6 @@ const catalogue = {
     hint: 'Put per-node settings in a separate file on that node: in /config/cloud-config, or in /etc/muster if it does not run a muster image. No rollout was started.',
     exitCode: 4,
   },
-  ERR_CONFIG_LEVEL: {
-    message: 'Not all nodes support configuration rollouts: an older muster runs on {names}.',
-    hint: 'Upgrade all nodes first with `muster rollout start --image SOURCE --operator-key FILE`. No rollout was started.',
-    exitCode: 1,
-  },
   ERR_SCENARIO_INVALID: {
     message: 'The scenario {path} cannot be run:\n{detail}',
     hint: 'Each error gives its file, line and column. See docs/internals/scenarios.md for the format.',
@@ -269,26 +264,6 @@ const catalogue = {
     message: 'muster is not installed on {host}.',
     hint: 'Check that this is a node of the cluster. It needs `muster` in its PATH, or a checkout in /opt/muster.',
     exitCode: 1,
-  },
-  ERR_OLDER_SSH: {
-    message: '{name} runs muster 0.1.0 and must be upgraded over ssh, but cannot be reached: {detail}.',
-    hint: 'The same user must be able to log in to every node. Pass the key with `--ssh-key FILE`, run the command from your workstation with `--host`, or log in with `ssh -A` and run `sudo --preserve-env=SSH_AUTH_SOCK muster …`.',
-    exitCode: 1,
-  },
-  ERR_OLDER_MACHINE: {
-    message: '{name} runs muster 0.1.0 and cannot be upgraded over ssh: {detail}.',
-    hint: 'Fix the problem and run the same command again to resume, or skip this node with `--without {name}`.',
-    exitCode: 1,
-  },
-  ERR_OLDER_HALTED: {
-    message: 'The upgrade was halted because it failed on {name}: {detail}.',
-    hint: 'Check `muster machine slots` and `journalctl` on that node. Roll out a fixed image, or skip this node with `--without {name}`.',
-    exitCode: 1,
-  },
-  ERR_OLDER_OFF: {
-    message: 'The other nodes have the image, but {names} did not get it and may still run muster 0.1.0.',
-    hint: 'Power them on and run the same command again. If a node is not coming back, remove it with `muster node remove NODE --operator-key FILE`.',
-    exitCode: 3,
   },
   ERR_NOT_READY: {
     message: '{detail}',
@@ -810,16 +785,6 @@ const catalogue = {
     hint: 'Pass the key of its build with `--signing-key FILE`. Nothing was pushed.',
     exitCode: 1,
   },
-  ERR_WINDOW_LEVEL: {
-    message: 'A maintenance window with weekdays or a time zone needs muster 0.4.0 on every node.',
-    hint: 'Until all nodes are upgraded, give only the hours: `--window 22:00-04:00`.',
-    exitCode: 1,
-  },
-  ERR_CHANNEL_LEVEL: {
-    message: 'Following a channel needs muster 0.3.0 on every node.',
-    hint: 'Run the command once without --follow to upgrade the nodes. `muster get conditions` (AllUpgraded) lists the older ones.',
-    exitCode: 1,
-  },
   ERR_IMAGE_SOURCE: {
     message: 'The image at {source} cannot be read: {detail}.',
     hint: 'Check the path. `--image` takes an image directory or a tar archive. `--source` takes `dir:PATH` for an image directory, `file:PATH` for a tar archive of one, or install media with a `muster` directory. Both take `oci:REGISTRY/REPOSITORY:TAG`.',
@@ -963,11 +928,6 @@ const catalogue = {
     hint: 'Use `k3s etcd-snapshot save` on a server. For your next cluster, use `muster token new`, which also creates an operator key.',
     exitCode: 1,
   },
-  ERR_BACKUP_UNSUPPORTED: {
-    message: 'This node runs an older muster, which has no backups.',
-    hint: 'Connect to a node that is already upgraded, or upgrade the site.',
-    exitCode: 1,
-  },
   ERR_BACKUP_NOT_FOUND: {
     message: 'Backup {id} is not available: {detail}.',
     hint: '`muster backup list` shows the backups that the reachable nodes have.',
@@ -1061,11 +1021,6 @@ const catalogue = {
     hint: 'Build one image for each architecture, with the same `--image-version`, k3s and key. No rollout was started.',
     exitCode: 1,
   },
-  ERR_SITE_MIXED: {
-    message: 'muster on {names} is too old for a rollout with two architectures.',
-    hint: 'Upgrade these nodes first: run the command on one of them, with their own image and `--without` for the nodes of the other architecture. No rollout was started.',
-    exitCode: 1,
-  },
   ERR_SITE_NEWER: {
     message: 'The image is not newer than the one the nodes run: {detail}.',
     hint: 'Run `muster site upgrade`, build it with a higher version (`--image-version`), or skip these nodes with `--without {name}`. No rollout was started.',
@@ -1077,8 +1032,9 @@ const catalogue = {
     exitCode: 1,
   },
   ERR_SITE_LEVEL: {
-    message: 'This node runs an older muster, which does not support rollouts.',
-    hint: 'Upgrade this node first, then start the rollout from it: `muster --host admin@ADDRESS upgrade --source file:PATH --reboot`.',
+    message:
+      'This site is at protocol level {level}, and this muster needs level {needed}. First upgrade every node to muster 0.5.0, and bring back or remove absent nodes.',
+    hint: 'Use the command and an image of 0.5.0 for that. `muster get conditions` (AllUpgraded) names the nodes that hold the level down, and `muster node remove` removes one. Nothing was changed.',
     exitCode: 1,
   },
   ERR_SITE_ENTRY: {
@@ -1089,11 +1045,6 @@ const catalogue = {
   ERR_ROLLOUT_NONE: {
     message: 'There is no rollout.',
     hint: '`muster rollout start --image SOURCE --operator-key FILE` rolls out an image to every node.',
-    exitCode: 1,
-  },
-  ERR_ROLLOUT_LEVEL: {
-    message: 'Restarts, holds and rollouts from Kubernetes need muster 0.5.0 on every node.',
-    hint: 'Upgrade the nodes with `muster rollout start`. `muster get conditions` (AllUpgraded) lists the older ones.',
     exitCode: 1,
   },
   ERR_ROLLOUT_UNFINISHED: {

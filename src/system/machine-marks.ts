@@ -6,6 +6,8 @@ export const machineMarks = {
   live: '/run/muster/live',
   /** Exists if `muster-persistent` could not be mounted: this boot runs no k3s. Written by the initrd. */
   persistFailed: '/run/muster/persist-failed',
+  /** Exists if the agent refuses to run with the image on trial, and says why. The health check then fails at once. */
+  imageRefused: '/run/muster/image-refused',
   /** JSON: a `DataDiskState`. Exists if the configuration has data disks. */
   dataDisks: '/run/muster/data-disks.json',
   /** Exists if this system runs in a container of `muster lab rehearse`. */

@@ -82,8 +82,6 @@ describe('the ConfigMap of CoreDNS', () => {
 
 describe('a node', () => {
   const site = running(4)
-  for (const { record } of site.view().members)
-    site.set(record.nodeId, { facts: { ...record.facts, version: '0.3.0+level3' } })
   const chain = { headers: [], hash: '', newest: site.certified() }
 
   async function published(self: string, isEnabled = true): Promise<{ onNode?: number; inPods?: number }> {

@@ -35,7 +35,7 @@ beforeEach(async () => {
     networkId: '1'.repeat(64),
     epoch: 0,
     clusterId: 'c'.repeat(32),
-    level: 2,
+    level: 5,
     admission: 'voucher',
     serial: 3,
     applied: 3,
@@ -69,7 +69,8 @@ afterEach(() => agent.close())
 function orders(): readonly Statement[] {
   return agent.requests
     .filter(({ url }) => url === '/v1/order')
-    .map(({ body }) => (JSON.parse(body) as SignedRequestBody).signed)
+    .map(({ body }) => JSON.parse(body) as SignedRequestBody)
+    .flatMap(({ signed, tickets = [] }) => [...tickets, signed])
     .map((signed) => decodeStrict(signedStatementCodec, Buffer.from(signed, 'hex')).statement)
 }
 
@@ -295,7 +296,7 @@ describe('one command after another', () => {
       { nodeId: idOf('h3'), name: 'h3', endpoints: [], liveness: 'unknown' },
     ]
     agent.answer({
-      '/v1/access': () => ({ ...access, level: 3, banned: orders().length > 0 ? items : [] }),
+      '/v1/access': () => ({ ...access, level: 5, banned: orders().length > 0 ? items : [] }),
       '/v1/members': { items },
       '/v1/order': { accepted: true },
     })

@@ -96,7 +96,7 @@ describe('after the rollout of an image has ended', () => {
     machine('h1', { system }),
     machine('h2', { progress: 'left-out', ...second }),
   ]
-  beforeEach(() => site.change({ image: release, state: 'done', level: 3, without, items: itemsWith({}) }))
+  beforeEach(() => site.change({ image: release, state: 'done', level: 5, without, items: itemsWith({}) }))
 
   it('a node that was left out does not get it, until it is included', async () => {
     expect((await apply(before)).stderr).toContain('h2 stays excluded')
@@ -225,12 +225,12 @@ describe('before anything is sent or signed', () => {
     expect(site.agent.requests.filter(({ method }) => method === 'POST')).toEqual([])
   })
 
-  it('so is any file while a machine has an older muster, and a command without a key', async () => {
-    site.change({ level: 1, items: [machine('h1'), machine('h2', { level: 1 })] })
+  it('so is any file for a site below level 5, and a command without a key', async () => {
+    site.change({ level: 4 })
     const text = textOf(', log_level: debug')
     expect(await apply(text)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('an older muster runs on h2'),
+      stderr: expect.stringContaining('ERR_SITE_LEVEL'),
     })
     expect(await site.agent.run('config', 'apply', '--file', file)).toMatchObject({ code: 2 })
     expect(await site.agent.run('config', 'apply')).toMatchObject({ code: 2 })

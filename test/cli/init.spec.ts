@@ -144,7 +144,10 @@ it("prints a node's configuration with the folder's newer voucher", async () => 
   await using cleanup = new AsyncDisposableStack()
   const agent = cleanup.adopt(new FakeAgent(), (each) => each.close())
   await agent.listen()
-  agent.answer({ '/v1/site-config': { text: read(site.path('config')) } })
+  agent.answer({
+    '/v1/site-config': { text: read(site.path('config')) },
+    '/v1/token': { token: (await tokensOf(site))[0] },
+  })
   const { stdout: voucher } = await inFolder('voucher', 'new', '--machines', '9')
   expect(voucher).not.toBe('')
   expect((await inFolder('config', 'site', '--socket', agent.socket)).stdout).toContain(voucher)

@@ -117,6 +117,7 @@ describe('an order', () => {
     networkId: 'ab'.repeat(32),
     epoch: 0,
     clusterId: 'cd'.repeat(16),
+    level: 5,
     generation: 4,
     hash: '',
     operatorKey: network.operatorKey.publicKey,
@@ -173,7 +174,8 @@ describe('an order', () => {
     const items = ['h1', 'h2'].map((name) => ({ nodeId: name, role: 'worker' }))
     agent.answer({
       '/v1/access': () => ({
-        admission: orders() > 2 ? 'approve' : 'open',
+        admission: orders() > 0 ? 'approve' : 'open',
+        level: 5,
         operators,
         serial: 0,
         applied: orders(),
@@ -186,7 +188,7 @@ describe('an order', () => {
     const admission = ['admission', 'approve', '--operator-key', key, '--socket', agent.socket]
     const shown = await atTerminal(admission, [`${first}\r`])
     expect(shown).toMatch(/^[^:]*Passphrase for [^:]*: \nadmission is approve: [^\n]+\nexit 0$/)
-    expect(orders()).toBe(3)
+    expect(JSON.parse(agent.requests.find(({ method }) => method === 'POST')!.body).tickets).toHaveLength(2)
   })
 
   it('is signed by any key that the cluster knows, and another one is refused before its passphrase is asked for', async () => {
@@ -224,7 +226,7 @@ describe('an order', () => {
       '/v1/access': () => ({
         self: { isLetIn: true },
         ...{ admission: 'open', guests: [], banned: [], vouchers: [], secret: '', now: 0 },
-        ...{ networkId: 'ab'.repeat(32), epoch: 0, clusterId: 'cd'.repeat(16) },
+        ...{ networkId: 'ab'.repeat(32), epoch: 0, clusterId: 'cd'.repeat(16), level: 5 },
         ...{
           operators: orders() > 0 ? [network.operatorKey.publicKey] : operators,
           serial: 0,

@@ -100,7 +100,7 @@ describe('a command about an agent', () => {
         epoch: 0,
         clusterId: 'cd'.repeat(16),
         generation: 4,
-        level: 3,
+        level: 5,
         operatorKey: network.operatorKey.publicKey,
         operatorSerial: orders() * 3,
         spec: { ...defaultSpec, controlPlane: orders() > 0 ? 5 : 3 },

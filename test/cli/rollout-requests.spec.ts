@@ -24,8 +24,6 @@ const rollout = (line: string) => site.sign('rollout', ...line.split(' '))
 it.each<[string, Partial<RolloutResource>, string]>([
   [`${delegate}:1.0`, {}, 'chooses the tag'],
   [`${delegate} --verify-key package.json`, {}, 'not an image key'],
-  [delegate, { level: 4 }, 'ERR_ROLLOUT_LEVEL'],
-  ['restart', { level: 4 }, 'ERR_ROLLOUT_LEVEL'],
   ['restart', halted, 'image 0.3.0 is halted'],
   ['restart', { image: release, state: 'done', isPaused: true }, 'is paused'],
   ['restart --only h9', {}, "no node 'h9'"],

@@ -9,7 +9,6 @@ import { endOf, followRollout } from '../../src/client/rollout/follow.ts'
 import { strategyOf, strategyText } from '../../src/cli/rollout/strategy.ts'
 import { rolloutText } from '../../src/cli/rollout/text.ts'
 import { rolloutOf } from '../../src/core/model/rollout.ts'
-import { levelOfStatement } from '../../src/core/model/statement.ts'
 import { statusFixture } from '../support/status-fixture.ts'
 import { errorBody, muster } from './fake-agent.ts'
 import { FakeSite, machine, release } from './fake-site.ts'
@@ -95,13 +94,9 @@ describe('an order', () => {
     expect(site.orders[1]!.without.toSorted()).toEqual([machine('h4').nodeId, machine('h5').nodeId])
   })
 
-  it('with weekdays needs level 4', async () => {
+  it('keeps the weekdays and the time zone of a window', async () => {
     const words = ['rollout', 'resume', '--window', 'Sat 22:00-04:00 America/New_York']
-    site.change({ level: 3 })
-    expect((await site.sign(...words)).stderr).toContain('ERR_WINDOW_LEVEL')
-    site.change({ level: 4 })
     expect(await site.sign(...words)).toMatchObject({ code: 0 })
-    expect(site.orders.map((order) => levelOfStatement(order))).toEqual([4])
     expect(strategyText(site.orders[0]!.pace)).toContain(words[3])
   })
 

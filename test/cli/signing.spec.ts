@@ -57,6 +57,7 @@ beforeEach(async () => {
     epoch: 0,
     clusterId: 'cd'.repeat(16),
     generation: 5,
+    level: 5,
     operatorKey: own,
     operators: [own],
     applied: 1,
@@ -73,6 +74,7 @@ beforeEach(async () => {
     '/v1/access': answer({ ...reported.access, self: { nodeId: virtualId(0) }, guests, banned: [] }),
     '/v1/spec': answer({ source: 'plan', spec, ordered: null }),
     '/v1/rollout': answer({ ...reported.rollout, items: [], state: 'going', message: '', hint: '' }),
+    '/v1/status': () => ({ plan: answer({})(), conditions: [] }),
     '/v1/members': { items: [{ nodeId: virtualId(3), name: virtualId(3), role: 'worker' }] },
     '/v1/token': () => ({ token: says['token'] ?? token }),
     '/v1/order': { accepted: true, message: '' },
@@ -110,14 +112,13 @@ describe.each([
   ['rollout resume', reported.rollout, String.raw`echo \u{202e}not-typed`],
 ])('%s', (words, settings, untyped) => {
   it('is bound to the settings that the node reported', async () => {
-    says = { level: 3 }
     const { request, shown } = await run(words, '')
     expect(request.bases).toEqual([settingsDigest(settings, { digest })])
     expect(shown).not.toContain('Sign this?')
   })
 
-  it('shows what it repeats below level 3, and at a terminal signs only after a yes', async () => {
-    says = { level: 2 }
+  it('shows what it repeats if the node reports no cluster, and at a terminal signs only after a yes', async () => {
+    says = { clusterId: '' }
     const scripted = await run(words)
     expect(scripted.shown).toContain(untyped)
     expect(scripted.request).not.toHaveProperty('bases')
@@ -131,11 +132,31 @@ describe.each([
   })
 })
 
+it.each([
+  'rollout start --image missing.tar',
+  'rollout start --image oci:registry.example.com/os:stable --follow',
+  'rollout start --image missing.tar --dry-run',
+  'rollout delegate --repository oci:registry.example.com/os',
+  'rollout resume',
+  'rollout restart',
+  'spec set controlPlane=5',
+  'token rotate',
+  'node admit new',
+  'recover --yes',
+])('`%s` leaves a site below level 5 as it is, and names the step that comes first', async (words) => {
+  says = { level: 4 }
+  const { code, shown } = await run(words)
+  expect(shown).toMatch(
+    /at protocol level 4.* First upgrade every node to muster 0\.5\.0, and bring back or remove/,
+  )
+  expect(code).toBe(1)
+  expect(agent.requests.filter(({ method }) => method !== 'GET')).toEqual([])
+})
+
 it('a request builds on a pending one only if this key signed that', async () => {
-  says = { level: 3 }
   const first = await run(`operator remove ${foreign}`)
   const [pending = ''] = posted()
-  says = { level: 3, serial: 2, operators: [own], pending }
+  says = { serial: 2, operators: [own], pending }
   const { request } = await run('token rotate', '')
   expect(request).toMatchObject({ serial: 3, operators: [own] })
   expect(request.bases).toEqual([...first.request.bases!, settingsDigest(first.request, { digest })])
@@ -147,28 +168,28 @@ it('a request builds on a pending one only if this key signed that', async () =>
     { pending: altered, clusterId: other },
     { pending: undefined },
   ]) {
-    says = { level: 3, serial: 2, operators: [own], pending, ...lie }
+    says = { serial: 2, operators: [own], pending, ...lie }
     expect(await run('token rotate', '\n')).toMatchObject({ code: 1, signed: [] })
   }
 })
 
 it('a setting with a question mark is shown, because no request can be bound to it', async () => {
-  says = { level: 3, pace: { ...pace, check: 'ls /not-typed?' } }
+  says = { pace: { ...pace, check: 'ls /not-typed?' } }
   const shown = expect.stringContaining('ls /not-typed?')
   expect(await run('rollout resume', '\n')).toMatchObject({ code: 1, signed: [], shown })
 })
 
 it('a node that reports the defaults, or the highest serial, gets no signature unseen', async () => {
   for (const words of ['spec set controlPlane=5', 'admission open']) {
-    says = { level: 2, spec: defaultSpec, operators: [own], admission: 'approve' }
+    says = { clusterId: '', spec: defaultSpec, operators: [own], admission: 'approve' }
     expect(await run(words, '\n')).toMatchObject({ code: 1, signed: [] })
-    says = { level: 2, serial: 2 ** 53 - 2, operatorSerial: 2 ** 53 - 2 }
+    says = { clusterId: '', serial: 2 ** 53 - 2, operatorSerial: 2 ** 53 - 2 }
     expect(await run(words)).toMatchObject({ code: 1, signed: [] })
   }
 })
 
 it('the new token names an operator key of the cluster, whatever token the node reported', async () => {
-  says = { level: 3, token: newNetwork({ name: 'site' }).token }
+  says = { token: newNetwork({ name: 'site' }).token }
   expect(inspectToken((await run('token rotate')).stdout).operatorKey).toBe(own)
 })
 

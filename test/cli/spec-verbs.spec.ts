@@ -23,6 +23,7 @@ describe('spec', () => {
     networkId: 'ab'.repeat(32),
     epoch: 0,
     clusterId: 'cd'.repeat(16),
+    level: 5,
     generation: 4,
     hash: '',
     operatorKey: network.operatorKey.publicKey,
@@ -124,6 +125,7 @@ describe('spec', () => {
       epoch: 0,
       clusterId: present.clusterId,
       serial: 7,
+      bases: [expect.any(String)],
       spec: { ...defaultSpec, controlPlane: 5, k3s: { ...defaultSpec.k3s, disable: ['traefik'] } },
     })
   })

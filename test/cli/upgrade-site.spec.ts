@@ -11,10 +11,8 @@ import { rolloutOf } from '../../src/core/model/rollout.ts'
 import type { Installations } from '../../src/core/ports.ts'
 import { MusterError } from '../../src/errors/index.ts'
 import { decodeChunkList } from '../../src/os/releases/chunk-list.ts'
-import { pushImage } from '../../src/os/install/push-image.ts'
 import { type FakeImage, fakeImage, type FakeImageOptions } from '../os/install/support/fake-image.ts'
-import { MockRegistry } from '../os/registry/mock.ts'
-import { errorBody, muster } from './fake-agent.ts'
+import { muster } from './fake-agent.ts'
 import { FakeSite, machine } from './fake-site.ts'
 import { channelOf } from '../../src/client/rollout/registry-image.ts'
 
@@ -120,7 +118,7 @@ it('continues its rollout when it is repeated, and changes only what it names', 
 
 it('keeps the poll interval of a channel that is followed again', () => {
   const channel = { reference: 'oci:a.example/os:1', key: '', intervalSeconds: 60, after: '' }
-  const followed = channelOf(channel.reference, { follow: true }, { ...site.rollout, level: 3, channel })
+  const followed = channelOf(channel.reference, { follow: true }, { ...site.rollout, level: 5, channel })
   expect(followed?.intervalSeconds).toBe(60)
 })
 
@@ -132,23 +130,6 @@ it('sends it through one connection of ssh to the machine that --host names', as
   expect([site.orders.length, site.sshCalls]).toEqual([1, 1])
 })
 
-it('pulls an image itself for a node with an older muster, which cannot follow a channel', async () => {
-  await using registry = await MockRegistry.start()
-  const destination = `oci:${registry.host}/os:stable`
-  await pushImage({ root: site.agent.directory, source: `dir:${source}`, destination, key: privateKey })
-  const followed = await site.sign('rollout', 'start', '--image', destination, '--follow')
-  expect(followed.stderr).toContain('ERR_CHANNEL_LEVEL')
-  const { onRequest } = site.agent
-  const noRoute = JSON.stringify(errorBody('ERR_USAGE', 'the agent has no such route', 2))
-  site.agent.onRequest = (request, response) =>
-    request.url!.startsWith('/v1/registry-image')
-      ? Boolean(response.writeHead(400).end(noRoute))
-      : onRequest(request, response)
-  expect(await site.sign('rollout', 'start', '--image', destination)).toMatchObject({ code: 0 })
-  expect(site.orders).toMatchObject([{ image: { id: image.manifest.imageId } }])
-  expect(site.orders[0]).not.toHaveProperty('channel')
-})
-
 it('keeps a channel in a pause, and ends it with another image', async () => {
   const channel = {
     reference: 'oci:a.example/os:stable',
@@ -156,7 +137,7 @@ it('keeps a channel in a pause, and ends it with another image', async () => {
     intervalSeconds: 300,
     after: '',
   }
-  site.change({ level: 3, channel })
+  site.change({ level: 5, channel })
   expect((await site.sign('rollout', 'pause')).stdout).toContain('Following oci:a.example/os:stable.')
   expect((await upgrade('--follow')).stderr).toContain('only a tag in a registry can be followed')
   expect((await upgrade('--follow', '--dry-run')).stderr).toContain(
@@ -292,7 +273,7 @@ describe('with an image for each architecture', () => {
       prepare: async (releases, { fetch }) => void (await fetch(releases.image!.pieces)),
     }
     site.change({
-      items: [machine('h1', { level: 3 }), machine('h2', { level: 3, arch: 'arm64', ...change })],
+      items: [machine('h1', { level: 5 }), machine('h2', { level: 5, arch: 'arm64', ...change })],
     })
   }
 
@@ -305,7 +286,7 @@ describe('with an image for each architecture', () => {
     ])
   })
 
-  it('a site of one architecture gets a plain image, which 0.2.0 can read', async () => {
+  it('a site of one architecture gets a plain image', async () => {
     const { imageId } = image.manifest
     expect(await upgrade(...arm64())).toMatchObject({ code: 0 })
     expect(site.orders).toMatchObject([{ image: { id: imageId } }])
@@ -314,7 +295,6 @@ describe('with an image for each architecture', () => {
   it('keeps both while a node has not said which it needs', async () => {
     const [first, more, second] = [image.manifest.imageId, arm64(), image.manifest.imageId]
     mix({ arch: '', progress: 'off', system: null })
-    site.change({ level: 3 })
     expect(await upgrade(...more, '--no-wait')).toMatchObject({ code: 0 })
     expect(site.orders).toMatchObject([
       { image: { id: expect.stringContaining(first.slice(0, 24) + second.slice(0, 24)) } },
@@ -331,7 +311,6 @@ describe('with an image for each architecture', () => {
     ['ERR_SITE_ARCHITECTURE', () => [], {}],
     ['ERR_IMAGE_SET', () => arm64('0.4.0'), {}],
     ['ERR_IMAGE_SET', () => ['--image', source], {}],
-    ['ERR_SITE_MIXED', arm64, { level: 2 }],
   ])('nothing is sent after %s', async (code, more, change) => {
     mix(change)
     expect((await upgrade(...more())).stderr).toContain(`(${code})`)

@@ -17,7 +17,7 @@ import { Session } from '../../src/client/session.ts'
 import { readDestination } from '../../src/client/ssh/destination.ts'
 import { RemoteAgent } from '../../src/client/ssh/remote-agent.ts'
 import { realTime } from '../../src/system/time.ts'
-import { FakeAgent, muster } from '../cli/fake-agent.ts'
+import { muster } from '../cli/fake-agent.ts'
 import { BackupSite, inParts, secrets, siteConfig, snapshotOf, spoil } from '../support/backup-site.ts'
 
 const site = new BackupSite({ nodes: 2, servers: 1 })
@@ -250,21 +250,6 @@ describe('the command', () => {
     }
     for (const path of [fileAt('far.age'), other.node(1).files.store.find(id)!.path])
       expect(readFileSync(path).equals(readFileSync(file))).toBe(true)
-  })
-
-  it('says that an older agent has no backups', async () => {
-    const agent = new FakeAgent()
-    const body = {
-      code: 'ERR_USAGE',
-      message: 'the agent has no route GET /v1/backups',
-      hint: '',
-      exitCode: 2,
-    }
-    agent.answer({ '/v1/backups': { status: 400, body } })
-    await agent.listen()
-    const results = [await agent.run('backup', 'list'), await agent.run('backup', fileAt('old.age'))]
-    await agent.close()
-    for (const { stderr } of results) expect(stderr).toContain('ERR_BACKUP_UNSUPPORTED')
   })
 })
 

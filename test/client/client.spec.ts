@@ -28,7 +28,7 @@ it('waits while a node receives another upload of an application', async () => {
   const busy = { status: 409, body: errorBody('ERR_ORDER_REFUSED', 'another upload', 1) }
   const uploads = [busy, [{ kind: 'Done' }]]
   site.agent.answer({
-    '/v1/rollout': { ...site.rollout, level: 5 },
+    '/v1/rollout': site.rollout,
     '/v1/apps/upload': () => uploads.shift()!,
     '/v1/apps': { source: 'cluster', items: [] },
     '/v1/apps/diff': { kind: 'AppDiff' },
@@ -43,8 +43,10 @@ it('waits while a node receives another upload of an application', async () => {
 
 describe('a value that only the node vouches for', () => {
   beforeEach(() => {
-    const { networkId, epoch, clusterId, operators } = site.rollout
-    const cluster = { networkId, epoch, clusterId, operators, operatorKey: operators[0], level: 2 }
+    const { networkId, epoch, operators } = site.rollout
+    // No request can be bound to the settings of a node that reports no cluster.
+    const clusterId = ''
+    const cluster = { networkId, epoch, clusterId, operators, operatorKey: operators[0], level: 5 }
     site.agent.answer({
       '/v1/access': {
         ...cluster,
@@ -63,7 +65,7 @@ describe('a value that only the node vouches for', () => {
       },
       '/v1/spec': { ...cluster, source: 'plan', operatorSerial: 0, spec: defaultSpec, ordered: null },
       '/v1/identity': { ...cluster, nodeId: h2, boot: '', quarantine: 'moved' },
-      '/v1/rollout': { ...site.rollout, image: release },
+      '/v1/rollout': { ...site.rollout, clusterId, image: release },
       '/v1/order': { accepted: true, reason: '', message: '' },
     })
   })

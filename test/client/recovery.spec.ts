@@ -63,7 +63,7 @@ function siteOf(items: readonly RecoveryNode[], more: Partial<RecoveryResource> 
       generation: 4,
       hash: 'f'.repeat(64),
       phase: 'active',
-      level: 3,
+      level: 5,
     },
     ...{ operators: [key.publicKey], banned: [], spec: defaultSpec, encryptsSecrets: true, rekeyedIn: 0 },
     ...{ request: null, healSerial: 0, hasPendingChanges: false, rivals: [], items, uptimeMs: 3_600_000 },
@@ -232,7 +232,10 @@ class Reporter extends Session {
         ],
       },
       'GET /v1/backups': { items: [] },
-      'GET /v1/access': { banned: this.site.banned.map((nodeId) => ({ nodeId, name: nodeId.at(-1) })) },
+      'GET /v1/access': {
+        operators: this.site.operators,
+        banned: this.site.banned.map((nodeId) => ({ nodeId, name: nodeId.at(-1) })),
+      },
     }
     return (answers[route as keyof typeof answers] ?? this.site) as never
   }

@@ -18,7 +18,7 @@ it.each([
   expect(parseWindow(shown)).toEqual(parseWindow(text))
 })
 
-it('writes daily hours in UTC as every level reads them', () => {
+it('writes daily hours in UTC', () => {
   expect(parseWindow('22:00-04:00 UTC', 300)).toEqual({ from: 1_320, until: 240 })
 })
 

@@ -7,10 +7,12 @@ import {
   closeSync,
   existsSync,
   ftruncateSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   openSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
   writeSync,
@@ -20,6 +22,11 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { readFacts } from '../../src/adapters/facts.ts'
+import { openState } from '../../src/adapters/store/open-state.ts'
+import { runAgent } from '../../src/agent/main.ts'
+import { newNetwork } from '../../src/client/operator.ts'
+import { recordBoot } from '../../src/os/install/boot-records.ts'
 import { configRelease } from '../../src/os/site-config/config-release.ts'
 import { createInstallations } from '../../src/components/installations.ts'
 import { safeLevel } from '../../src/components/safe-level.ts'
@@ -30,10 +37,12 @@ import type { Hash } from '../../src/core/model/ids.ts'
 import type { Installations, PrepareWork } from '../../src/core/ports.ts'
 import { offerImage } from '../../src/os/install/offer-image.ts'
 import type { OfferedImage } from '../../src/os/releases/chunk-store.ts'
-import { architectureOfMachine } from '../../src/os/install/machine-facts.ts'
+import { architectureOfMachine, recordsOfMachine } from '../../src/os/install/machine-facts.ts'
 import { encodeRecords, noRecords, withBlessing } from '../../src/os/model/records.ts'
+import { muster } from '../cli/fake-agent.ts'
+import { certifiedCharter } from '../core/consensus/decisions.ts'
 import { fakeImage } from '../os/install/support/fake-image.ts'
-import { diskBytes, installed, sourceOf } from '../os/install/support/world.ts'
+import { bootOf, diskBytes, installed, sourceOf } from '../os/install/support/world.ts'
 
 const architecture = architectureOfMachine()
 const [one, two] = ['1', '2'].map((version) => fakeImage({ version, architecture, level: 2 })) as [
@@ -153,6 +162,63 @@ it('a node announces no higher level than the image supports to which it may fal
   write('config/images.json', encodeRecords(records))
   rmSync(join(root, 'efi'), { recursive: true })
   expect(await safeLevel(root)).toBe(1)
+})
+
+it('an image on trial leaves a site below level 5 as it is, and falls back with the reason', async () => {
+  const offered = await offer()
+  const releases = { image: offered.release, config: null }
+  const installations = await open()
+  await installations.prepare(releases, workFrom(offered).work)
+  void installations.restart(releases)
+  await vi.waitFor(() => expect(restarts()).toBe('reboot\n'), { timeout: 30_000 })
+  const bootInto = ({ manifest: { imageId } }: typeof one, partition: string): void => {
+    rmSync(join(root, 'run'), { recursive: true })
+    write(
+      'run/muster/boot.json',
+      JSON.stringify({ mode: 'installed', imageId, disk: join(root, 'disk'), partition }),
+    )
+  }
+  const directory = join(root, 'var/lib/muster')
+  /** The token is of another network than the plan, so an agent that gets past the level ends too. */
+  const startAt = async (level: number): Promise<unknown> => {
+    const { birth } = readFacts({ root, excludedLinks: [], statePath: root })
+    const { store } = await openState({ directory, birth, createSeed: () => new Uint8Array(32) })
+    const { plan, certificate } = certifiedCharter()
+    const header = { ...plan.header, level }
+    await store.persist([
+      { op: 'append', log: 'chain', value: { header, certificate } },
+      { op: 'put', key: 'plan', value: { plan: { ...plan, header }, certificate } },
+    ])
+    await store.close()
+    const stored = (): readonly Buffer[] =>
+      globSync(`${directory}/{*.state,chain.*}`).map((path) => readFileSync(path))
+    const before = stored()
+    write('agent.yaml', `muster: {token: ${newNetwork({ name: 'site' }).token}}\n`)
+    const options = { root, configFiles: [join(root, 'agent.yaml')], k3sPath: undefined }
+    const error: unknown = await runAgent(
+      { ...options, services: 'process', logFormat: 'json' },
+      new AbortController().signal,
+    ).catch((thrown: unknown) => thrown)
+    expect([before.length, stored()]).toEqual([4, before])
+    return error
+  }
+  // With nothing to fall back to, the core waits for the level.
+  expect(await startAt(4)).toMatchObject({ code: 'ERR_STATE_FOREIGN' })
+  bootInto(two, 'muster-b')
+  expect(await startAt(5)).toMatchObject({ code: 'ERR_STATE_FOREIGN' })
+  expect(await startAt(4)).toMatchObject({ code: 'ERR_SITE_LEVEL' })
+
+  expect(await muster(['health', '--wait', '--bless', '--root', root])).toMatchObject({ code: 1 })
+  // The loader has used up the tries, and starts the previous image.
+  renameSync(join(root, 'efi/EFI/Linux/muster_2+3.efi'), join(root, 'efi/EFI/Linux/muster_2+0-3.efi'))
+  bootInto(one, 'muster-a')
+  await recordBoot(recordsOfMachine(createInstaller(), root), bootOf(one, 'a'))
+  expect(await (await open()).look(releases)).toEqual({
+    state: 'refused',
+    detail: expect.stringMatching(
+      /health check: .* level 4.* First upgrade every node to muster 0\.5\.0, .* absent nodes\.$/,
+    ),
+  })
 })
 
 it('a configuration starts with the image of the same order, and with no other', async () => {

@@ -64,7 +64,7 @@ describe.skipIf(chromiumPath === undefined)(`the page${skipNote}`, () => {
     expect(await accessibilityViolations(page)).toEqual([])
     await page.keyboard.press('Escape')
     await page.locator('.node:focus', { hasText: 'edge-5' }).waitFor()
-    site.change({ image: release, level: 3 })
+    site.change({ image: release })
     await page.getByRole('button', { name: 'Pause' }).press('Enter')
     await page.getByText('The rollout is paused.').waitFor()
     expect([site.orders.length, surprises]).toEqual([1, []])

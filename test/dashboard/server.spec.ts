@@ -89,7 +89,7 @@ async function reply(question: string, answer: string): Promise<void> {
 describe('the server of the page', () => {
   it('refuses a wrong Host, Origin or token, and signs nothing for them', async () => {
     await start('--operator-key', site.key)
-    site.change({ image: release, level: 3 })
+    site.change({ image: release, level: 5 })
     const pause = { verb: 'pause', site: (await firstSite()).name }
     const other = `rebound.example:${link.port}`
     const cases: readonly (readonly [number, ...Parameters<typeof open>])[] = [
@@ -149,7 +149,7 @@ describe('the server of the page', () => {
     site.agent.answer({
       '/v1/access': () => ({
         ...site.rollout,
-        level: 3,
+        level: 5,
         admission: 'approve',
         banned: signed().map(() => ({ nodeId: node })),
       }),
@@ -202,7 +202,7 @@ describe('the server of the page', () => {
 
   it('resumes at once, and aborts or removes only after a yes at the terminal', async () => {
     await start('--operator-key', site.key)
-    site.change({ image: release, level: 3, isPaused: true })
+    site.change({ image: release, level: 5, isPaused: true })
     const { name } = await firstSite()
     expect((await send('/api/action', { verb: 'resume', site: name })).body).toContain('has resumed')
     const aborted = send('/api/action', { verb: 'abort', site: name })

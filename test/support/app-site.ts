@@ -24,8 +24,6 @@ import { boardOf } from './operations.ts'
 const situation = {
   networkId: 'n',
   history: '0',
-  isSupported: true,
-  level: 5,
   operators: ['key'],
   nodes: [],
   coordinator: 'a',

@@ -35,7 +35,6 @@ import { askRuntime, isStopped, replyTo, touchDurably } from './hang-probes.ts'
 import { HangWatch } from './hang-watch.ts'
 import { KubeApi } from './kube-api.ts'
 import { createKubeNodes } from './kube-nodes.ts'
-import { repairKubeconfig } from './kubeconfig-repair.ts'
 import type { K3sLayout } from './layout.ts'
 import { layoutUnder, units } from './layout.ts'
 import { askLocal } from './local-https.ts'
@@ -131,7 +130,7 @@ class K3sDriver implements Distribution {
   readonly #hangs: HangWatch
   readonly #unpacked: UnpackedVersions
   readonly #version: BinaryVersion
-  /** Whether what an earlier release or a crash left on the disk has been repaired. */
+  /** Whether what a crash left on the disk has been repaired. */
   #hasCleaned = false
 
   constructor(components: K3sComponents, init: K3sInit) {
@@ -323,7 +322,6 @@ class K3sDriver implements Distribution {
     // Retried at the next poll if a disk hangs; nothing depends on it.
     if (!this.#hasCleaned)
       this.#hasCleaned = await removeTornFiles(layout)
-        .then(() => repairKubeconfig(layout))
         .then(() => cleanBackups(layout.server))
         .catch(() => false)
     const version = await this.version()

@@ -23,7 +23,7 @@ type Sightings = Map<NodeId, Map<string, number>>
 /**
  * Finds the machines of one token on this computer's links. It asks their beacons from an ephemeral port, which needs no
  * privileges, and no rule in a firewall that admits unicast replies to a multicast, as that of Windows does. While none
- * replies it also asks by mDNS, which Linux desktops admit, and which nodes before 0.4.0 answer.
+ * replies it also asks by mDNS, which Linux desktops admit.
  */
 export class LanSearch {
   readonly #self: NodeId

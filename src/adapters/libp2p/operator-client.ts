@@ -316,8 +316,7 @@ export class OperatorClient {
       return session
     } catch (error) {
       connection.abort(error as Error)
-      if ((error as Error).name !== 'UnsupportedProtocolError') throw error
-      throw new Error('it runs a muster before 0.3.0', { cause: error })
+      throw error
     }
   }
 

@@ -55,7 +55,7 @@ export interface ForwarderComponents {
 
 interface Peer {
   readonly way: PeerRoute
-  /** Its capabilities; undefined until it has sent a greeting, which older versions never do. */
+  /** Its capabilities; undefined until it has sent a greeting. */
   greeting: Greeting | undefined
   askedAt: Instant
   readonly fragments: Fragments

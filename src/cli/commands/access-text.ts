@@ -13,7 +13,7 @@ const admissions: Readonly<Record<AccessResource['admission'], string>> = {
 
 /** What `muster access` prints. */
 export function accessText(access: AccessResource, view: TableView, ownKey?: string): string {
-  const { guests, vouchers, banned, now, level, clusterId, self, inForce } = access
+  const { guests, vouchers, banned, now, self, inForce } = access
   const { admission, operators } = inForce ?? access
   // A node that is not admitted does not know the cluster's settings.
   if (!self.isLetIn)
@@ -35,8 +35,6 @@ export function accessText(access: AccessResource, view: TableView, ownKey?: str
   if (inForce !== undefined) parts.push(`Pending until the next plan: ${pendingText(access, inForce)}.`)
   for (const { machines, used, until } of vouchers)
     parts.push(`Voucher: ${used} of ${machines} used, expires ${until.slice(0, 10)}.`)
-  if (clusterId !== '' && level === 1)
-    parts.push('A node runs muster 0.1.0. These settings cannot change until it is upgraded.')
   const text = `${parts.join('\n')}\n`
   if (guests.length === 0) return text
   const table = formatTable(

@@ -191,7 +191,6 @@ export async function draftSite(invocation: Invocation, asker: Pick<Asker, 'ask'
   const { newNetwork } = await import('../../client/operator.ts')
   const { voucherFor } = await import('../../client/admission.ts')
   const name = flags.text('name') ?? ''
-  // A new site has no machine with muster 0.1.0.
   const { token, operatorKey } = checkedToken(() =>
     newNetwork({
       name,

@@ -55,7 +55,7 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
         summary: 'machines to bootstrap with; without it, a partition can create two clusters',
       },
       'control-plane': { type: 'string', value: 'N', summary: 'number of servers' },
-      short: { type: 'boolean', summary: 'a shorter token, which muster 0.1.0 cannot read' },
+      short: { type: 'boolean', summary: 'write the token in its compact form' },
       ...outputFlag,
     },
     examples: [

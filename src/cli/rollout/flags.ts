@@ -67,11 +67,5 @@ export const imageFlags: Readonly<Record<string, Flag>> = {
     summary: 'how often one node checks the tag (5m for a new channel)',
   },
   ...startFlags,
-  'ssh-key': {
-    group: 'Connection',
-    type: 'string',
-    value: 'FILE',
-    summary: 'SSH key for nodes that run muster 0.1.0, which are upgraded over SSH',
-  },
   'dry-run': { type: 'boolean', summary: 'only check the image, and list the nodes that would get it' },
 }

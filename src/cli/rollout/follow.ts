@@ -53,8 +53,6 @@ export class RolloutView {
 
   onEvent(event: ClientEvent): void {
     if (event.type === 'upload') this.#showUpload(event)
-    if (event.type === 'legacy-upgrade')
-      this.#afterInterrupt = 'Interrupted. Run the same command again to resume.\n'
     if (event.type === 'rollout-submitting')
       this.#afterInterrupt = 'Interrupted. `muster rollout status` shows whether the rollout has started.\n'
     if (event.type === 'rollout-started') {

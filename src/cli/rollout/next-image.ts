@@ -1,4 +1,5 @@
 import type { SiteFolder } from '../../client/folder/site-folder.ts'
+import { requireLevel } from '../../client/site-level.ts'
 import type { ExitCode } from '../../errors/index.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
 import type { Invocation } from '../command.ts'
@@ -9,7 +10,10 @@ import { upgradeSite } from './upgrade-site.ts'
 /** `muster site upgrade`. */
 export async function rollOutNextImage(invocation: Invocation, site: SiteFolder): Promise<ExitCode> {
   const { flags, terminal } = invocation
-  const { items, image } = await (await clientOf(invocation)).rolloutStatus(optionsOf(invocation))
+  const current = await (await clientOf(invocation)).rolloutStatus(optionsOf(invocation))
+  // The next ISO would replace the one that fits the site.
+  requireLevel(current)
+  const { items, image } = current
   const versions = [image, ...items.map(({ system }) => system)].flatMap((each) => each?.version || [])
   // These mean something else to an ISO, whose output is only a message here.
   const ofIso = flags.without('window', 'output').with('config', site.path('config'))

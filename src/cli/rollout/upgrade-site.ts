@@ -36,6 +36,5 @@ export async function upgradeSite(invocation: Invocation): Promise<ExitCode> {
     await printResource(terminal, formatOf(invocation), preview, (table) => previewText(preview, table))
     return 0
   }
-  const login = { sshKey: flags.text('ssh-key'), sshUser: terminal.environment['SUDO_USER'] }
-  return view.finish(client.rollOutImage(source, { ...options, ...login, ...channel }))
+  return view.finish(client.rollOutImage(source, { ...options, ...channel }))
 }

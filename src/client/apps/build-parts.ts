@@ -47,7 +47,7 @@ export async function buildPart(
   }
 }
 
-/** Only those that are set, so that a node with 0.4.0 reads a release without any. */
+/** Only those that are set, so that a release without any keeps its id. */
 function optionsOf(part: PartFile): PartOptions {
   const all: Required<PartOptions> = {
     skipsWait: !part.wait,

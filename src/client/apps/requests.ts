@@ -8,9 +8,10 @@ import { hasCode, MusterError, usage } from '../../errors/index.ts'
 import { namesIn } from '../../system/files.ts'
 import { didYouMean } from '../input.ts'
 import { sendChunks } from '../rollout/upload.ts'
-import { requireOperator, type Session } from '../session.ts'
+import type { Session } from '../session.ts'
 import type { AppChangeOptions, AppOptions } from '../types.ts'
 import { type Delivery, openDelivery, signAppRequest } from './delivery.ts'
+import { readClusterRollout } from '../rollout/requests.ts'
 
 const pollMs = 500
 /** How long no server may respond. Another one takes over within this time, and a rebooting node is back. */
@@ -27,9 +28,7 @@ type Sign = (
 ) => { readonly serial: number; readonly body: AppRequestBody }
 
 export function listApps(session: Session): Promise<AppList> {
-  return session.call('GET /v1/apps').catch((error: unknown) => {
-    throw hasCode(error, 'ERR_USAGE') ? refused('applications need muster 0.4.0 on every node') : error
-  })
+  return session.call('GET /v1/apps')
 }
 
 export async function applyApp(session: Session, source: string, options: AppOptions): Promise<AppItem> {
@@ -97,7 +96,7 @@ export async function removeApp(session: Session, name: string, options: AppChan
 /** Uploads those releases in a directory that a restored site names: a backup contains none. */
 export async function supplyReleases(session: Session, directory: string): Promise<void> {
   const files = (await namesIn(directory)).filter((name) => name.endsWith('.app'))
-  if (files.length === 0 || !((await session.call('GET /v1/rollout')).level >= 4)) return
+  if (files.length === 0) return
   await follow(session, '', {}, () => true)
   const needed = (await listApps(session)).items.flatMap(({ running, previous }) => [
     running?.release,
@@ -127,10 +126,7 @@ async function existing(session: Session, name: string, options: AppChangeOption
 /** Opens the key before anything is uploaded. */
 async function signerOf(session: Session, { backup: backsUp = true }: AppChangeOptions): Promise<Sign> {
   const file = await session.key()
-  const { networkId, operators, level, generation } = await session.call('GET /v1/rollout')
-  requireOperator({ operators })
-  if (generation < 0) throw new MusterError('ERR_NOT_READY', { detail: 'There is no cluster yet.' })
-  if (!(level >= 4)) throw refused('applications need muster 0.4.0 on every node')
+  const { networkId, operators } = await readClusterRollout(session)
   const key = await file.open(operators)
   return (name, action, after) => {
     const serial = Math.max(Date.now(), (after?.serial ?? 0) + 1)

@@ -1,6 +1,6 @@
 import type { AccessResource, RecoveryResource, SignedRequestBody } from '../../api/resources.ts'
 import { bannedAtOnceMax } from '../../core/model/limits.ts'
-import { removeOperatorKey, rotateToken, ticketsOfMembers } from '../access.ts'
+import { ticketsOfMembers } from '../access.ts'
 import { accessRequest, banRequest, ownPending, rotation, withNewToken } from '../admission.ts'
 import type { Session } from '../session.ts'
 import { decoded } from '../settings-request.ts'
@@ -27,18 +27,6 @@ export async function submitIntent(
   revocations: Revocations,
   tickets: readonly SignedRequestBody[],
 ): Promise<Submitted> {
-  const submitted = await (shown.level >= 4 ? submitAsOne : submitInSteps)(
-    session,
-    shown,
-    wish,
-    revocations,
-    tickets,
-  )
-  if (submitted.token !== undefined) session.emit({ type: 'token-rotated', token: submitted.token })
-  return submitted
-}
-
-const submitAsOne: typeof submitIntent = async (session, shown, wish, revocations, tickets) => {
   const key = await session.key()
   const current = await accessAfter(session, wish)
   const { keys, secrets, rotatesToken } = revocations
@@ -64,21 +52,8 @@ const submitAsOne: typeof submitIntent = async (session, shown, wish, revocation
   const site = await withNewToken(session, next, () => submitUntilApplied(session, shown, whole, beside))
   const read = (): Promise<AccessResource> => session.call('GET /v1/access')
   if (revokes) await session.poll(read, ({ applied }) => applied > current.serial, appliedWithinMs)
+  if (next !== undefined) session.emit({ type: 'token-rotated', token: next.token })
   return { site, token: next?.token }
-}
-
-/** Before level 4, each part is a request of its own. Those that need a majority come after the new epoch, which has one. */
-const submitInSteps: typeof submitIntent = async (session, shown, wish, revocations, tickets) => {
-  const removeKeys = async (): Promise<void> => {
-    for (const key of revocations.keys)
-      if (shown.operators.includes(key)) await removeOperatorKey(session, key)
-  }
-  for (const ban of await banRequests(session, await session.call('GET /v1/access'), revocations))
-    await session.submit(ban)
-  if (wish.kind === 'heal') await removeKeys()
-  const site = await submitUntilApplied(session, shown, wish, { tickets })
-  if (wish.kind === 'epoch') await removeKeys()
-  return { site, token: revocations.rotatesToken ? (await rotateToken(session)).token : undefined }
 }
 
 /** The settings to build on. A new epoch drops pending requests: one that this key has signed is repeated, and no other. */

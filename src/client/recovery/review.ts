@@ -62,13 +62,8 @@ export async function review(
     ],
     site.hasPendingChanges && [
       'Dropped',
-      `Pending requests, except bans${site.level < 4 ? '' : " and this key's changes of access"}. Repeat them afterwards.`,
+      "Pending requests, except bans and this key's changes of access. Repeat them afterwards.",
     ],
-    site.level < 4 &&
-      (revocations.rotatesToken || revocations.keys.length > 0) && [
-        'Older nodes',
-        'Keys and token are revoked in steps of their own. If this command is interrupted, check `muster access`, and run `muster token rotate`.',
-      ],
   ]
   const text = reviewText(lines)
   const nodes = [first, ...absent].map(({ name, nodeId }) => namedNode(name, nodeId))

@@ -3,6 +3,7 @@ import { majorityOf } from '../../core/model/majority.ts'
 import { listed } from '../../core/status/phrases.ts'
 import { MusterError, usage } from '../../errors/index.ts'
 import { requireOperator, type Session } from '../session.ts'
+import { requireLevel } from '../site-level.ts'
 
 // What the node reports of a site after a disaster, and what follows from it.
 
@@ -14,15 +15,10 @@ export function refused(detail: string, hint: string): MusterError {
   return new MusterError('ERR_RECOVERY_REFUSED', { detail, hint })
 }
 
-/** Reads the site once the agent knows it, and checks the key. Throws ERR_NO_OPERATOR, ERR_OPERATOR_KEY, ERR_RECOVERY_REFUSED. */
+/** Reads the site once the agent knows it, and checks the key. Throws ERR_NO_OPERATOR, ERR_OPERATOR_KEY, ERR_SITE_LEVEL. */
 export async function readSite(session: Session): Promise<RecoveryResource> {
   const { plan } = await session.call('GET /v1/status')
-  // Older agents have no such route. Without a plan, the route says so.
-  if (plan !== null && !(plan.level >= 3))
-    throw refused(
-      'this needs muster 0.3.0 on every node',
-      '`muster get conditions` (AllUpgraded) lists the older ones. docs/guides/recovery.md has the steps for such a cluster.',
-    )
+  if (plan !== null) requireLevel(plan)
   const site = await session.call('GET /v1/recovery')
   requireOperator(site)
   await (await session.key()).open(site.operators)

@@ -36,7 +36,7 @@ export async function submitUntilApplied(
     const { generation, hash: parentHash } = site
     const statement = { ...wish, networkId, clusterId, epoch, generation, parentHash, serial }
     const request = await signedRequest(await session.key(), { ...shown, operatorKey: 'none' }, statement)
-    const refusal = await submitWithTickets(session, site, { ...request, ...beside }, tickets).catch(
+    const refusal = await submitWithTickets(session, { ...request, ...beside }, tickets).catch(
       (error: unknown) => {
         if (!hasCode(error, 'ERR_ORDER_REFUSED')) throw error
         return error as Error

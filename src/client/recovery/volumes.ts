@@ -8,7 +8,7 @@ import { readVolumes } from '../volumes.ts'
 import { refused } from './site.ts'
 
 // Keeps the pods of a restored etcd from starting on data that has been replaced since. Each node checks its own directories
-// before it starts k3s. The command adds a bucket, and the nodes that run 0.4.0.
+// before it starts k3s. The command also checks them against a bucket, which the nodes may be unable to read.
 
 /** How long the nodes of a dropped side may take to get into the plan. */
 const joinMs = 60_000

@@ -16,8 +16,7 @@ import { uploadReleases } from './upload.ts'
 /** With the current token, so that new install media can be made of it. */
 export async function readSiteConfig(session: Session): Promise<string> {
   const { text } = await session.call('GET /v1/site-config')
-  const current = await session.call('GET /v1/token').catch(() => undefined)
-  return current === undefined ? text : withLaterToken(text, current.token)
+  return withLaterToken(text, (await session.call('GET /v1/token')).token)
 }
 
 export async function applyConfig(
@@ -28,14 +27,13 @@ export async function applyConfig(
   return rollOut(session, (await checked(session, text, options)).wanted, options)
 }
 
-/** The request of `applyConfig`, as a Secret from which a server takes it. Throws ERR_ROLLOUT_LEVEL, ERR_USAGE. */
+/** The request of `applyConfig`, as a Secret from which a server takes it. Throws ERR_USAGE. */
 export async function exportConfig(
   session: Session,
   text: string,
   options: StrategyOptions,
 ): Promise<string> {
   const { current, wanted } = await checked(session, text, options)
-  if (current.level < 5) throw new MusterError('ERR_ROLLOUT_LEVEL')
   if (isRequested(current, wanted))
     throw usage('this configuration was already requested, so there is nothing to export')
   warnOfEffects(session, current, wanted, options)
@@ -87,7 +85,7 @@ function validate(session: Session, text: string): void {
   if (errors.length > 0) throw new MusterError('ERR_CONFIG_INVALID', { count: errors.length })
 }
 
-/** Throws ERR_CONFIG_LEVEL, ERR_SITE_CONFIG. */
+/** Throws ERR_SITE_CONFIG. */
 async function previewOf(
   session: Session,
   text: string,
@@ -95,10 +93,6 @@ async function previewOf(
   options: StrategyOptions,
 ): Promise<ConfigPreview> {
   const { level, items } = current
-  if (level === 1) {
-    const names = items.filter((item) => item.level === 1).map(({ name }) => name)
-    throw new MusterError('ERR_CONFIG_LEVEL', { names: names.join(', ') || 'an offline node' })
-  }
   const { without } = startSettings(current, 'config', options, configRelease(text, '').release.id)
   const spec = await session.call('GET /v1/spec')
   const { text: before } = await session.call('GET /v1/site-config')
@@ -128,9 +122,7 @@ async function previewOf(
 
 /** A machine that is installed from a file with an old token cannot join. */
 async function warnOfRotatedToken(session: Session, text: string): Promise<void> {
-  // muster 0.1.0 has no such route, and cannot rotate its token.
-  const current = await session.call('GET /v1/token').catch(() => undefined)
-  if (current === undefined || !hasRotatedToken(text, current.token)) return
+  if (!hasRotatedToken(text, (await session.call('GET /v1/token')).token)) return
   session.warn(
     'token-rotated',
     'the token in this file was rotated. Existing nodes keep working with it, but a new or reinstalled\nmachine cannot join. `muster token show` prints the current token.',

@@ -10,21 +10,14 @@ import type { Session } from '../session.ts'
 import type { DelegateOptions } from '../types.ts'
 import { awaitApplied } from './follow.ts'
 import { referenceLengthMax } from './registry-image.ts'
-import {
-  abortedRollout,
-  excludedAfter,
-  faultOf,
-  readClusterRollout,
-  submitRollout,
-  supportedStrategy,
-} from './requests.ts'
+import { abortedRollout, excludedAfter, faultOf, readClusterRollout, submitRollout } from './requests.ts'
 
 /** How soon an image that could not be opened is tried again: its build may still be pushing it. */
 const intervalSeconds = 30
 
 const settled: ReadonlySet<string> = new Set(['done', 'foreign', 'left-out'])
 
-/** An unfinished rollout goes on, and settings that are not given keep their values. Throws ERR_USAGE, ERR_ROLLOUT_LEVEL. */
+/** An unfinished rollout goes on, and settings that are not given keep their values. Throws ERR_USAGE. */
 export async function delegateRollout(
   session: Session,
   repository: string | undefined,
@@ -35,7 +28,7 @@ export async function delegateRollout(
   const current = await readClusterRollout(session)
   const reference = named ?? (current.channel?.isDelegated ? current.channel.reference : undefined)
   if (reference === undefined) throw usage('name the repository: --repository oci:REGISTRY/REPOSITORY')
-  const pace = { ...current.pace, ...supportedStrategy(current, options) }
+  const pace = { ...current.pace, ...options.strategy }
   const without = excludedAfter(current, current.without, options)
   const key = await imageKeyOf(session, options)
   const { image, config } = withoutFailed(session, current)

@@ -7,6 +7,7 @@ import { hasCode, MusterError } from '../../errors/index.ts'
 import type { Session } from '../session.ts'
 import type { RolloutResult, WaitOptions } from '../types.ts'
 import { pollPauseMs } from '../poll-pause.ts'
+import { belowLevel } from '../site-level.ts'
 
 /** How long to wait for the plan that applies a request. */
 const appliedWithinMs = 10_000
@@ -28,13 +29,12 @@ export interface SubmittedRollout extends Pick<RolloutSettings, 'image' | 'confi
   readonly serial: number
 }
 
-/** Throws ERR_SITE_LEVEL if the agent does not support rollouts. */
+/** Throws ERR_SITE_LEVEL if the agent has no such route, which means level 1. */
 export async function readRollout(session: Session): Promise<RolloutResource> {
   try {
     return await session.call('GET /v1/rollout')
   } catch (error) {
-    if (!hasCode(error, 'ERR_USAGE')) throw error
-    throw new MusterError('ERR_SITE_LEVEL', {}, { cause: error })
+    throw hasCode(error, 'ERR_USAGE') ? belowLevel(1) : error
   }
 }
 

@@ -28,11 +28,6 @@ export async function rollOutImage(
   await key.open(current.operators)
   return withCheckedImage(session, source, current, options, async (image, start) => {
     if ('key' in image) await reviewImage(session, image, followed !== undefined)
-    else if (followed !== undefined) throw new MusterError('ERR_CHANNEL_LEVEL')
-    else if (current.level === 1 && 'source' in image) {
-      const { upgradeLegacySite } = await import('../legacy/upgrade.ts')
-      await upgradeLegacySite(session, { ...options, image, change: start })
-    }
     const settings = {
       ...start,
       channel: followed && 'key' in image ? { ...followed, key: image.key } : undefined,
@@ -84,11 +79,9 @@ async function withCheckedImage<T>(
   }
   const reference = onlyOf(source)
   const suffix = isMixed(current.items, without) ? imageSetSuffix : ''
-  // Nodes with an older muster get an image in a registry through this computer.
-  const mayPull = isInRegistry(reference) && current.level > 1
-  const image =
-    (mayPull ? await lookUpImage(session, `${reference}${suffix}`) : undefined) ??
-    (await openLocalImages([source].flat(), site))
+  const image = isInRegistry(reference)
+    ? await lookUpImage(session, `${reference}${suffix}`)
+    : await openLocalImages([source].flat(), site)
   try {
     const settings = startSettings(current, 'image', options, image.release.id)
     checkImage(image, current, settings.without)

@@ -2,7 +2,7 @@ import { callRoute } from '../../api/call.ts'
 import type { RegistryImageResource, RolloutResource } from '../../api/resources.ts'
 import { pollSecondsMax, pollSecondsMin } from '../../core/model/limits.ts'
 import type { Channel } from '../../core/model/rollout.ts'
-import { hasCode, MusterError, usage } from '../../errors/index.ts'
+import { usage } from '../../errors/index.ts'
 import { isInRegistry } from '../../os/model/source-name.ts'
 import { printable } from '../review.ts'
 import type { Session } from '../session.ts'
@@ -16,29 +16,16 @@ const pollSecondsDefault = 300
 /** The limit of a plan. */
 export const referenceLengthMax = 256
 
-/** Has the node look an image up. Undefined if the node runs an older muster, which cannot. */
-export async function lookUpImage(
-  { socket, signal }: Session,
-  reference: string,
-): Promise<RegistryImageResource | undefined> {
-  try {
-    return await callRoute(
-      socket,
-      'GET /v1/registry-image',
-      { reference },
-      { signal, timeoutMs: lookupMsMax },
-    )
-  } catch (error) {
-    if (hasCode(error, 'ERR_USAGE')) return undefined
-    throw error
-  }
+/** Has the node look an image up. */
+export function lookUpImage({ socket, signal }: Session, reference: string): Promise<RegistryImageResource> {
+  return callRoute(socket, 'GET /v1/registry-image', { reference }, { signal, timeoutMs: lookupMsMax })
 }
 
-/** The channel that the options ask for, without its key. Throws ERR_USAGE, ERR_CHANNEL_LEVEL. */
+/** The channel that the options ask for, without its key. Throws ERR_USAGE. */
 export function channelOf(
   reference: string,
   { follow, pollMs }: Pick<ImageRolloutOptions, 'follow' | 'pollMs'>,
-  { level, channel }: RolloutResource,
+  { channel }: RolloutResource,
 ): Omit<Channel, 'key'> | undefined {
   if (follow !== true) {
     if (pollMs !== undefined) throw usage('a poll interval applies only to a channel: add --follow')
@@ -52,7 +39,6 @@ export function channelOf(
       : Math.round(pollMs / 1_000)
   if (!(intervalSeconds >= pollSecondsMin && intervalSeconds <= pollSecondsMax))
     throw usage(`the poll interval must be between ${pollSecondsMin}s and ${pollSecondsMax / 3_600}h`)
-  if (level < 3) throw new MusterError('ERR_CHANNEL_LEVEL')
   return { reference, intervalSeconds, after: '' }
 }
 

@@ -3,13 +3,7 @@ import type { RolloutResource, SignedRequestBody } from '../../api/resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { Release, RolloutSettings } from '../../core/model/rollout.ts'
-import {
-  hasTarget,
-  levelOfRollout,
-  restartOf,
-  rolloutOf,
-  rolloutSettingsOf,
-} from '../../core/model/rollout.ts'
+import { hasTarget, restartOf, rolloutOf, rolloutSettingsOf } from '../../core/model/rollout.ts'
 import type { RolloutProgress } from '../../core/status/rollout-machine.ts'
 import { hasCode, MusterError, usage } from '../../errors/index.ts'
 import { didYouMean } from '../input.ts'
@@ -20,6 +14,7 @@ import type { ResumeOptions, StrategyOptions } from '../types.ts'
 import { awaitApplied, readRollout, refuseReplaced, type SubmittedRollout } from './follow.ts'
 import { isImageSet } from '../../system/image-set-id.ts'
 import { isMixed, runsRelease } from '../../api/site-architectures.ts'
+import { requireLevel } from '../site-level.ts'
 
 // A rollout request always contains all settings, so each one starts from the previous one: a new image keeps the
 // configuration that is being rolled out, and vice versa.
@@ -39,7 +34,7 @@ export function resumeRollout(session: Session, options: ResumeOptions): Promise
     isPaused: false,
     ...(options.ignoreHolds === true && { ignoresHoldsIn: current.serial + 1 }),
     without: excludedAfter(current, current.without, options),
-    pace: { ...current.pace, ...supportedStrategy(current, options) },
+    pace: { ...current.pace, ...options.strategy },
   }))
 }
 
@@ -64,11 +59,12 @@ async function changeRollout(
   return awaitApplied(session, await submitRollout(session, key, current, change(current)))
 }
 
-/** Reads the rollout of a cluster that can accept a request. Throws ERR_NO_OPERATOR, ERR_NOT_READY. */
+/** Reads the rollout of a cluster that can accept a request. Throws ERR_NO_OPERATOR, ERR_NOT_READY, ERR_SITE_LEVEL. */
 export async function readClusterRollout(session: Session): Promise<RolloutResource> {
   const current = await readRollout(session)
   requireOperator(current)
   if (current.generation < 0) throw new MusterError('ERR_NOT_READY', { detail: 'There is no cluster yet.' })
+  requireLevel(current)
   return current
 }
 
@@ -92,19 +88,10 @@ export function startSettings(
       ? current
       : { ...rolloutOf({}), without: stillExcluded(current, kind) }
   return {
-    pace: { ...(current.channel ? current : inherited).pace, ...supportedStrategy(current, options) },
+    pace: { ...(current.channel ? current : inherited).pace, ...options.strategy },
     without: excludedAfter(current, inherited.without, options),
     isPaused: inherited.isPaused,
   }
-}
-
-/** Throws ERR_WINDOW_LEVEL. */
-export function supportedStrategy(
-  { level }: RolloutResource,
-  { strategy }: StrategyOptions,
-): StrategyOptions['strategy'] {
-  if (strategy?.window?.weekly !== undefined && !(level >= 4)) throw new MusterError('ERR_WINDOW_LEVEL')
-  return strategy
 }
 
 /** The excluded nodes that would otherwise get what this command does not name: the other kind of release, or the channel. */
@@ -190,7 +177,6 @@ export async function submitRollout(
   return submitted
 }
 
-/** Throws ERR_ROLLOUT_LEVEL. */
 export function rolloutRequest(
   key: KeyFile,
   current: RolloutResource,
@@ -199,7 +185,6 @@ export function rolloutRequest(
   const { networkId, epoch, clusterId, generation, serial, operators } = current
   const wanted = { ...current, restart: restartOf(current), ignoresHoldsIn: undefined, ...change }
   const settings = rolloutSettingsOf({ ...wanted, restart: restartOf(wanted) })
-  if (levelOfRollout(settings) > Math.max(current.level, 4)) throw new MusterError('ERR_ROLLOUT_LEVEL')
   return signedSettings(
     key,
     { operatorKey: operators[0] ?? 'none', operators },

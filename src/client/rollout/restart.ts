@@ -6,13 +6,13 @@ import { targetText } from '../../core/status/rollout-machine.ts'
 import { MusterError, usage } from '../../errors/index.ts'
 import type { Session } from '../session.ts'
 import type { RestartOptions, RolloutResult } from '../types.ts'
-import { idsOf, readClusterRollout, submitRollout, supportedStrategy } from './requests.ts'
+import { idsOf, readClusterRollout, submitRollout } from './requests.ts'
 import { outcomeOf } from './start.ts'
 
 /** After any request, nodes need a moment to report again that they are up to date. */
 const reportWithinMs = 10_000
 
-/** Throws ERR_ROLLOUT_UNFINISHED, ERR_ROLLOUT_LEVEL, ERR_USAGE. */
+/** Throws ERR_ROLLOUT_UNFINISHED, ERR_USAGE. */
 export async function restartNodes(session: Session, options: RestartOptions): Promise<RolloutResult> {
   const key = await session.key()
   const current = await session.poll(
@@ -24,7 +24,7 @@ export async function restartNodes(session: Session, options: RestartOptions): P
   )
   const { serial, applied, state, isPaused, image, channel } = current
   const nodes = nodesOf(session, current, options)
-  const strategy = supportedStrategy(current, options)
+  const { strategy } = options
   if (serial > applied || isPaused || (state !== 'none' && state !== 'done')) {
     const isRepeated =
       sameData(restartOf(current)?.nodes, nodes) && sameData({ ...current.pace, ...strategy }, current.pace)

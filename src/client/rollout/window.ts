@@ -36,7 +36,7 @@ export function parseWindow(
     from: (first.from + by + minutesOfDay) % minutesOfDay,
     until: (first.until + by + minutesOfDay) % minutesOfDay,
   })
-  // Every level understands the same hours of each day in UTC.
+  // Hours alone are the same hours of each day in UTC.
   if (words.length === 1 && hoursOf(last) !== undefined) return shifted(offset)
   const zone = named ?? new Intl.DateTimeFormat().resolvedOptions().timeZone
   if (zone === 'UTC' && periods.length === 1 && first.days.length === everyDay.length) return shifted(0)

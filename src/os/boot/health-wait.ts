@@ -40,7 +40,9 @@ export async function waitForHealth(wait: HealthWait): Promise<HealthOutcome> {
   let lastLine = ''
   for (;;) {
     const startedAt = wait.now()
-    const verdict = judgeHealth(await wait.look(), wait.baseline)
+    const observation = await wait.look()
+    const verdict = judgeHealth(observation, wait.baseline)
+    if (observation.refusal !== undefined) return { ...verdict, end: 'bad' }
     const now = wait.now()
     const isExcused = verdict.verdict === 'excused'
     if (isExcused) excusedAt = now

@@ -10,6 +10,7 @@ import type { MountPoint } from '../model/mount-points.ts'
 import { relayName } from '../../core/model/relay.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
 import { parseToken } from '../../core/token/text.ts'
+import { machineMarks } from '../../system/machine-marks.ts'
 import { readMount } from '../install/mounted.ts'
 import { placedSources } from './gather-config.ts'
 import { observeNetwork } from './observe-network.ts'
@@ -46,6 +47,7 @@ export async function observeHealth(root: string, socketPath: string): Promise<H
     wallClock: Date.now(),
     ...observeNetwork(root),
     agent: await queryAgent(socketPath),
+    refusal: readIfThere(root, machineMarks.imageRefused) || undefined,
   }
 }
 

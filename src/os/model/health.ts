@@ -61,6 +61,8 @@ export interface HealthObservation extends NetworkHealth {
   /** The wall clock, milliseconds since 1970. */
   readonly wallClock: number
   readonly agent: AgentHealth | undefined
+  /** Why the agent refuses to run with this image. No wait changes that. */
+  readonly refusal?: string | undefined
 }
 
 export type TierName = 'machine' | 'network' | 'k3s'
@@ -148,6 +150,13 @@ export function bestOf(first: HealthBaseline, second: HealthBaseline): HealthBas
 
 /** Judges one observation. `baseline` null: the first boot after the installation, or lost records. */
 export function judgeHealth(observation: HealthObservation, baseline: HealthBaseline | null): HealthVerdict {
+  const { refusal } = observation
+  if (refusal !== undefined)
+    return {
+      verdict: 'waiting',
+      tiers: [{ tier: 'machine', state: 'waiting', reasons: [refusal] }],
+      awaited: refusal,
+    }
   const tiers = [
     judgeMachine(observation, baseline),
     judgeNetwork(observation, baseline),

@@ -1,14 +1,11 @@
-// Proves that a scratch k3s cannot change the files of the real one, and that the damage of earlier trials is repaired.
+// Proves that a scratch k3s cannot change the files of the real one.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { parse } from 'yaml'
-import { createK3s } from '../../../src/adapters/k3s/k3s.ts'
 import { layoutUnder } from '../../../src/adapters/k3s/layout.ts'
 import { Scratch } from '../../../src/adapters/k3s/scratch.ts'
-import { configPath } from '../../../src/core/k3s/files.ts'
 import type { ServiceManager } from '../../../src/core/ports.ts'
 
 const asRoot = ['--map-root-user', '--mount', '--net']
@@ -61,29 +58,3 @@ it.for(['restore', 'serve'])(
       expect(readFileSync(path, 'utf8')).toBe('real')
   },
 )
-
-async function observeWithLink(target: string, config: string): Promise<string> {
-  const own = newServer()
-  put(join(own.root, configPath), config)
-  for (const name of ['server-ca.crt', 'client-admin.crt', 'client-admin.key']) put(join(own.tls, name), name)
-  symlinkSync(layoutUnder(join(own.data, target)).kubeconfig, own.kubeconfig)
-  const init = { binary: '/bin/sh', root: own.root, nodePassword: '' }
-  await createK3s({ services, exec, wallClock: () => new Date() }, init).observe()
-  return own.kubeconfig
-}
-
-it.each([
-  ['', 6443],
-  ['disable-apiserver: true\n', 6444],
-])('replaces the link that a trial of 0.3.0 left with a kubeconfig: %j', async (config, port) => {
-  const path = await observeWithLink('muster-trial', config)
-  expect(parse(readFileSync(path, 'utf8'))).toMatchObject({
-    clusters: [{ cluster: { server: `https://127.0.0.1:${port}` } }],
-    users: [{ user: { 'client-key-data': btoa('client-admin.key') } }],
-  })
-  expect(lstatSync(path).mode & 0o777).toBe(0o600)
-})
-
-it('leaves any other link alone', async () => {
-  expect(lstatSync(await observeWithLink('elsewhere', '')).isSymbolicLink()).toBe(true)
-})

@@ -36,8 +36,6 @@ class Site {
   situation: Situation = {
     networkId: 'n',
     history: '0',
-    isSupported: true,
-    level: 5,
     operators: ['key'],
     nodes: [node],
     coordinator: 'a',
@@ -231,17 +229,6 @@ it.each<[RegExp, (site: Site) => unknown]>([
         withContainer('image: "example.com/web:2", envFrom: [{ secretRef: { name: db } }]'),
       ),
   ],
-  [
-    /^failed .*labels of a Secret need muster 0.5.0/,
-    async (site) => {
-      site.request(
-        '2',
-        {},
-        { secrets: await sealSecrets({ db: { data: {}, labels: { a: 'b' } } }, secretsKey) },
-      )
-      site.situation = { ...site.situation, level: 4 }
-    },
-  ],
   [/^failed .*not built for a\b/, (site) => site.request('2', { architectures: ['arm64'] })],
   [/^failed .*key that opens its secrets/, (site) => site.request('2', {}, { secrets: 'other' })],
   [
@@ -368,13 +355,6 @@ it('names the images that pods want and no release has', async () => {
   })
   await strays.look([site.record])
   expect(strays.noteOn(site.record)).toMatch(/Add to app.yaml: images: \[acme\/engine:2\]$/)
-})
-
-it('accepts the options of a part only when every node can read them', () => {
-  const site = new Site()
-  site.situation = { ...site.situation, level: 4 }
-  const parts = indexOf('1').parts.map((part) => ({ ...part, recreates: true }))
-  expect(() => site.request('1', { parts })).toThrow(/0\.5\.0 on every node/)
 })
 
 it.each([

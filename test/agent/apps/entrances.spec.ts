@@ -47,8 +47,6 @@ async function newSite() {
   const situation = {
     networkId,
     history: '0',
-    isSupported: true,
-    level: 5,
     operators: [key.publicKey],
     nodes: [],
     coordinator: 'a',

@@ -8,7 +8,6 @@ import type { SiteNode, SiteResource } from '../../../src/api/site-resources.ts'
 import { siteText } from '../../../src/cli/site-text.ts'
 import { sortedIds } from '../../../src/core/model/ids.ts'
 import type { NodeView } from '../../../src/core/node.ts'
-import { factsOf } from '../../../simulations/world/hardware.ts'
 import { ObservedCluster } from '../../support/observed-cluster.ts'
 import { virtualId } from '../../support/virtual-cluster.ts'
 
@@ -70,23 +69,6 @@ it('a silent node is unknown, with the age of its last report, and ready after i
   site.cluster.start(2)
   site.run(20_000)
   expect((await site.site(0)).summary).toMatch(/^3 of 3 nodes ready/)
-})
-
-it('a node of 0.2.0 is shown as that, and is not asked', async () => {
-  const init = (index: number): object =>
-    index === 1 ? { facts: { ...factsOf(1), version: '0.2.0+level2' } } : {}
-  const site = ObservedCluster.active({ count: 3, init })
-  const { health, summary } = nodeIn(await site.site(0), 1)
-  expect([health, summary]).toEqual([
-    'unknown',
-    'Online (k3s-ready). muster 0.2.0 does not report its conditions.',
-  ])
-  expect((await site.events(0)).gaps).toMatchObject([{ nodeId: virtualId(1), reason: 'unsupported' }])
-  expect(await site.observer(0).support(virtualId(1))).toMatchObject({
-    knowledge: 'unsupported',
-    files: null,
-  })
-  expect(new Set(site.requests)).toEqual(new Set(['0>2']))
 })
 
 it('a pending machine is listed with its fingerprint, and is not a node', async () => {

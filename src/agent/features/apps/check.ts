@@ -88,8 +88,6 @@ export async function check(
       `it is not built for ${listed(foreign.map(({ name }) => name))}. Add ${foreign[0].architecture} to its \`architectures\``,
     )
   const secrets = await secretsOf(record, wanted)
-  if ((init.situation()?.level ?? 0) < 5 && Object.values(secrets).some(({ type, labels }) => type ?? labels))
-    throw refused('the type and the labels of a Secret need muster 0.5.0 on every node')
   await init.workloads.secrets.check(release.namespace, secrets)
   if (release.parts.length === 0) return []
   const helm = await helmOf(init, release.id, record, signal)

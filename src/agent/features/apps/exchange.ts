@@ -88,8 +88,7 @@ export class Exchange {
   }
 
   async #askCoordinator(question: Question): Promise<unknown> {
-    const { coordinator, isSupported } = this.#init.situation() ?? notYet('There is no cluster yet.')
-    if (!isSupported) notYet('Applications need muster 0.4.0 on every node.')
+    const { coordinator } = this.#init.situation() ?? notYet('There is no cluster yet.')
     return this.#ask(coordinator ?? notYet('No server is ready.'), question)
   }
 

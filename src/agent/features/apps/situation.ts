@@ -1,6 +1,5 @@
 import type { Delegation } from '../../../apps/request.ts'
 import type { Hash, NodeId } from '../../../core/model/ids.ts'
-import { levelOf } from '../../../core/model/level.ts'
 import { isWitness, membersById } from '../../../core/model/member.ts'
 import { rolloutOf } from '../../../core/model/rollout.ts'
 import { trustOf } from '../../../core/model/trust.ts'
@@ -22,9 +21,6 @@ export interface AppNode {
 export interface Situation {
   readonly networkId: Hash
   readonly history: string
-  /** Whether every node knows applications. */
-  readonly isSupported: boolean
-  readonly level: number
   readonly operators: readonly string[]
   readonly nodes: readonly AppNode[]
   /** The first ready server. Nodes may disagree for a moment, which the Lease makes harmless. */
@@ -65,8 +61,6 @@ export function situationOf({ glance, connected }: Uses<'glance' | 'connected'>)
   return {
     networkId: header.networkId,
     history: `${header.clusterId}/${header.epoch}`,
-    isSupported: levelOf(header) >= 4,
-    level: levelOf(header),
     operators,
     nodes,
     coordinator: nodes.find(({ isServer, runsPods }) => isServer && runsPods)?.id,

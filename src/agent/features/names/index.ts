@@ -1,4 +1,3 @@
-import { announced } from '../../../core/model/level.ts'
 import { isWitness, membersById } from '../../../core/model/member.ts'
 import { nodeDomain, nodeNames } from '../../../core/model/node-names.ts'
 import type { NodeGlance } from '../../../core/node.ts'
@@ -38,12 +37,7 @@ function isWriter({ chain, membership }: NodeGlance): boolean {
   if (plan?.header.phase !== 'active' || plan.body.spec.k3s.disable.includes('coredns')) return false
   const writer = serversOf(plan.body.assignments).find(({ nodeId }) => {
     const member = membersById(membership).get(nodeId)
-    return (
-      isPresent(member) &&
-      isReady(member) &&
-      !isWitness(member.record) &&
-      announced(member.record.facts.version).level > 2
-    )
+    return isPresent(member) && isReady(member) && !isWitness(member.record)
   })
   return writer?.nodeId === membership.self
 }

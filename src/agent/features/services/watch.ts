@@ -1,5 +1,4 @@
 import { boolean, list, pattern, struct, text } from '../../../core/model/codec.ts'
-import { announced } from '../../../core/model/level.ts'
 import {
   type IngressHost,
   ingressHostsMax,
@@ -98,8 +97,8 @@ export class ServiceWatch implements Controller {
   }
 
   async #askServers(nodes: readonly PodNode[]): Promise<readonly IngressHost[] | undefined> {
-    for (const { nodeId, isServer, isDown, version } of nodes) {
-      if (!isServer || isDown || announced(version).level < 5) continue
+    for (const { nodeId, isServer, isDown } of nodes) {
+      if (!isServer || isDown) continue
       const answer = await this.#init.observer.ask(nodeId, 'ingresses', hostsCodec)
       if (typeof answer === 'object') return answer.hosts
     }

@@ -8,7 +8,6 @@ import type { SiteExchange } from '../../../core/model/site-ports.ts'
 import type { NodeView } from '../../../core/node.ts'
 import { timeout } from '../../../system/time.ts'
 import type { Uses } from '../../runtime/feature.ts'
-import { makesReports } from './present-site.ts'
 import type { Question, Request } from './wire.ts'
 import { hopsMax, requestCodec, responseCodec } from './wire.ts'
 
@@ -120,7 +119,7 @@ export function nextHop(view: NodeView, target: NodeId, isFirst: boolean, from?:
   }
   const helpers = connected.filter((id) => {
     const member = members.get(id)
-    const canHelp = member?.liveness === 'alive' && makesReports(member.record)
+    const canHelp = member?.liveness === 'alive'
     return canHelp && id !== from && ring.includes(id) && !door.banned.includes(id)
   })
   const [best] = helpers.toSorted((a, b) => distance(a) - distance(b))

@@ -11,7 +11,7 @@ import type { Instant, NodeId } from '../../../core/model/ids.ts'
 import { compareIds } from '../../../core/model/ids.ts'
 import { announced } from '../../../core/model/level.ts'
 import { majorityOf } from '../../../core/model/majority.ts'
-import type { MemberRecord, MemberView } from '../../../core/model/member.ts'
+import type { MemberView } from '../../../core/model/member.ts'
 import { isWitness, membersById } from '../../../core/model/member.ts'
 import { hasTarget, rolloutOf, shownSystem } from '../../../core/model/rollout.ts'
 import type { NodeView } from '../../../core/node.ts'
@@ -104,18 +104,11 @@ export function siteNodeIds({ self, chain, membership, door }: NodeView): readon
 export function knowledgeOf(view: NodeView, id: NodeId, heard: Heard | undefined): SiteNode['knowledge'] {
   const member = memberOf(view, id)
   if (member?.liveness !== 'alive') return 'silent'
-  if (id !== view.self && !makesReports(member.record)) return 'unsupported'
   if (id !== view.self && ![id, view.self].every((one) => plannedIn(view).has(one))) return 'refused'
   if (heard === undefined) return 'pending'
   if (heard.outcome !== 'answered') return heard.outcome
   const currentMs = Math.max(reportCurrentMs, 2 * roundMs(view.membership.members.length))
   return heard.last !== undefined && view.now - heard.last.at <= currentMs ? 'current' : 'pending'
-}
-
-/** By its version, since a node announces a lower level while it could still roll back to an older image. */
-export function makesReports({ facts }: MemberRecord): boolean {
-  const { version, level } = announced(facts.version)
-  return level >= 3 || !/^0\.[012]\./.test(version)
 }
 
 const planned = new WeakMap<object, ReadonlySet<NodeId>>()

@@ -32,7 +32,7 @@ export interface SiteEventsInit {
 const gapTexts: Readonly<Record<Exclude<EventGap['reason'], 'dropped'>, string>> = {
   pending: 'has not responded yet',
   silent: 'is unreachable',
-  unsupported: 'runs a muster older than 0.3.0',
+  unsupported: 'does not serve reports',
   refused: 'reports only to members of its cluster',
 }
 

@@ -10,7 +10,7 @@ import {
 } from '../../../../core/model/volumes.ts'
 import { fileChunkBytes } from '../../../../system/chunk-index.ts'
 import { isRange, parseRange, rangesOf } from '../../../../system/file-ranges.ts'
-import { indexFile, ServedFiles } from '../../../../system/served-files.ts'
+import { ServedFiles } from '../../../../system/served-files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { ChunkFetcher } from '../../../chunk-fetcher.ts'
 import { failure, type Fault, faultOf, Locks, type Work } from '../work.ts'
@@ -49,11 +49,9 @@ export class Copies {
     return this.#served.readChunk(chunk)
   }
 
-  async offer(id: string, name: string, takesRanges = false): Promise<Hash> {
+  async offer(id: string, name: string): Promise<Hash> {
     const path = join(this.#parts.store.path, id, name)
-    const offered = takesRanges
-      ? this.#served.addRanges(path, (await stat(path)).size)
-      : this.#served.add(path, await indexFile(path))
+    const offered = this.#served.add(path, (await stat(path)).size)
     this.#offered.delete(path)
     for (const old of [...this.#offered.add(path)].slice(0, -offersMax)) {
       this.#offered.delete(old)
@@ -66,15 +64,14 @@ export class Copies {
   sourceAt(node: NodeId, id: string, work: Work): FileSource {
     const { peers, self, chunks, time } = this.#parts
     const origin = node === self ? (chunk: Hash) => this.readChunk(chunk) : undefined
-    const fetch: typeof chunks.fetch = (from, chunk, signal) =>
-      chunks.fetch(from, chunk, signal, isRange(chunk))
+    const fetch: typeof chunks.fetch = (from, chunk, signal) => chunks.fetch(from, chunk, signal, true)
     const fetcher = new ChunkFetcher(
       { chunks: { fetch }, time, sources: () => [node], origin, chunksAhead },
       'stored',
     )
     return async function* (name) {
       const file = await peers.ask(node, 'offer', { id, name, takesRanges: true }, work, patienceMs)
-      if (!isRange(file)) return yield* fetcher.file(file, work.signal, (detail) => new Error(detail))
+      if (!isRange(file)) throw new Error(`${peers.nameOf(node)} has offered no range`)
       if (parseRange(file).number * fileChunkBytes > fileBytesMax) throw new Error('it is too large')
       const missing = (): Error => new Error(`${peers.nameOf(node)} cannot read it, or is not responding`)
       yield* fetcher.stream(rangesOf(file), work.signal, missing)

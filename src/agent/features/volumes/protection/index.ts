@@ -121,7 +121,7 @@ export class Protection {
       ...localSteps(parts, taker, copies),
       report: () => this.#report(),
       catalog: async ({ id }) => store.find(id)?.catalog?.signed ?? '',
-      offer: ({ id, name, takesRanges }) => copies.offer(id, name, takesRanges),
+      offer: ({ id, name }) => copies.offer(id, name),
       hold: async (body, work, from) => {
         const catalog = requireCatalog(body.catalog, parts.crypto)
         if (catalog.owner !== from) throw failure('only its owner may change a repository')

@@ -24,7 +24,7 @@ export interface Report {
     readonly isFilling: boolean
     readonly fault?: Fault | undefined
   }[]
-  /** The names of directories that it knows of only from a bucket. 0.4.0 reports none. */
+  /** The names of directories that it knows of only from a bucket. */
   readonly later?: readonly string[] | undefined
   readonly repositories: readonly {
     readonly id: string
@@ -45,8 +45,7 @@ export interface Taken {
 export interface Messages {
   report: [null, Report]
   catalog: [{ id: string }, string]
-  /** The id under which the chunk exchange serves a file. */
-  /** Before level 5, a node ignores `takesRanges`, and returns the hash of an index. */
+  /** The range under which the chunk exchange serves a file. A node of 0.5.0 offers one only with `takesRanges`. */
   offer: [{ id: string; name: string; takesRanges?: boolean | undefined }, string]
   hold: [{ catalog: string }, null]
   backUp: [{ volumes: readonly string[] }, readonly Taken[]]

@@ -161,7 +161,6 @@ export class Peers {
         AbortSignal.any([work.signal, timeout(time, requestMs)]),
       )
       work.signal.throwIfAborted()
-      if (answer === 'unsupported') throw failure(`${name} runs muster 0.3.0 or older`, 'Upgrade it first.')
       if (typeof answer === 'string') {
         if (time.now() - heardAt >= patienceMs) throw failure(`${name} is not responding`)
         work.report(`waiting for ${name}, which is not responding`)
