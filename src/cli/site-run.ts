@@ -18,6 +18,8 @@ export async function runInSite(typed: Invocation, site: SiteFolder, run: Run): 
   const { command } = typed
   const isAboutAgent = command.subject === 'agent'
   const namesAgent = isAboutAgent && !isForSite({ ...typed, site })
+  if (!site.isConverted && command.path.join(' ') !== 'site convert')
+    throw new MusterError('ERR_SITE_CONVERT', { path: site.directory })
   if (command.opensSite) return run(inSite(typed, site))
   const isOpen = await open(typed, site, namesAgent)
   const invocation = inSite(typed, site)

@@ -1,33 +1,40 @@
 import { generateKeyPairSync } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
 import { replaceAppsKey } from '../client/folder/apps.ts'
 import { requireOwnToken } from '../client/folder/cluster.ts'
+import { readIncoming } from '../client/folder/incoming.ts'
 import { replaceKeyFile } from '../client/folder/keys.ts'
 import { ignoredText, readmeOf, startSharing } from '../client/folder/share.ts'
 import { layout, type SiteFolder } from '../client/folder/site-folder.ts'
 import { syncFolder } from '../client/folder/sync.ts'
 import { ownConfig } from '../client/folder/tokens.ts'
 import { operatorsOf, shortKeys } from '../client/folder/vault.ts'
-import { readOperatorKey } from '../client/operator.ts'
+import { inspectToken, readOperatorKey } from '../client/operator.ts'
 import { MusterError, usage } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
 import { isAnsweredYes } from './operator-key.ts'
 import { recipeOfIsos } from './iso/recipe.ts'
-import { printTo, syncUserOf } from './site-run.ts'
+import { printTo, saveSite, syncUserOf } from './site-run.ts'
+
+/** Shows what Git has changed. To run the command is consent enough for a script. Throws ERR_SITE_UNREVIEWED. */
+async function review(invocation: Invocation, text: string): Promise<void> {
+  const { terminal } = invocation
+  terminal.stderr.write(text)
+  if (terminal.stdin.isTTY === true && !(await isAnsweredYes(invocation, 'Accept these changes?')))
+    throw new MusterError('ERR_SITE_UNREVIEWED')
+}
 
 /** `muster site accept`. */
 export async function accept(invocation: Invocation, site: SiteFolder): Promise<void> {
-  const { flags, terminal } = invocation
-  const path = flags.text('operator-key') ?? ''
+  const path = invocation.flags.text('operator-key') ?? ''
   const isNewKey = site.stored(path) !== site.stored(site.path('operatorKey'))
   if (isNewKey) await readOperatorKey(path)
-  const consent = async (text: string): Promise<void> => {
-    terminal.stderr.write(text)
-    if (terminal.stdin.isTTY === true && !(await isAnsweredYes(invocation, 'Accept these changes?')))
-      throw new MusterError('ERR_SITE_UNREVIEWED')
-  }
   requireOwnToken(site)
-  await syncFolder(site, syncUserOf(invocation, site, consent))
+  await syncFolder(
+    site,
+    syncUserOf(invocation, site, (text) => review(invocation, text)),
+  )
   if (isNewKey) await site.useOperatorKey(path)
   const { vault } = site.local()
   const readers = vault ? ` ${layout.vault} is for the keys ${shortKeys(operatorsOf(vault))}.` : ''
@@ -42,11 +49,21 @@ const formerLines = /^(# These (hold keys or the token|can be made again)\.|\/si
 /** `muster site convert`. */
 export async function convert(invocation: Invocation, site: SiteFolder): Promise<void> {
   const print = printTo(invocation)
-  if (site.isShared) return print('This folder is converted already.')
-  if (ownConfig(site) === undefined)
+  const { vault } = site.local()
+  // A folder that was converted without an operator key can be given one later.
+  if (vault === undefined ? site.isConverted : operatorsOf(vault).length > 0)
+    return print('This folder is converted already.')
+  const config = ownConfig(site)
+  if (config === undefined)
     throw usage(`${layout.config} is missing, has errors, or has no token: see \`muster config validate\``)
-  const path = invocation.flags.text('operator-key') ?? ''
-  await readOperatorKey(path)
+  const given = invocation.flags.text('operator-key') ?? ''
+  const path = inspectToken(config.token).operatorKey === 'none' && !existsSync(given) ? undefined : given
+  if (path !== undefined) await readOperatorKey(path)
+  requireOwnToken(site)
+  const incoming = readIncoming(site)
+  // 0.4.0 has not noted what its owner has seen, so such a folder is taken as it is.
+  if (incoming.needsConsent && site.local().accepted !== undefined) await review(invocation, incoming.text)
+  await site.changeLocal(incoming.accepted)
   const known = ignoredText.split('\n')
   const own = (site.text(layout.ignored) ?? '').split('\n')
   const kept = own.filter((line) => !known.includes(line) && !formerLines.test(line))
@@ -60,6 +77,7 @@ export async function convert(invocation: Invocation, site: SiteFolder): Promise
   const recipe = image ?? recipeOfIsos(site)
   await site.changeSettings({ base: inFolder(base), k3s: inFolder(k3s), ...(recipe && { image: recipe }) })
   await startSharing(site, path, print)
+  await saveSite(invocation, site)
   print(`Converted. Run \`muster operator add KEY\` once for each other operator key, so that it opens ${layout.vault}.
 Pass the next \`muster iso\` the flags of the last one: the folder remembers them from then on.`)
 }

@@ -170,6 +170,11 @@ const catalogue = {
     hint: 'Run `muster status` here, which asks the site and updates the folder. If the site is gone, delete {path}.',
     exitCode: 3,
   },
+  ERR_SITE_CONVERT: {
+    message: 'The site folder {path} has the layout of muster 0.4.0.',
+    hint: 'Run `muster site convert` in it once, which changes nothing on the site. If a colleague has done that, pull their commit instead.',
+    exitCode: 1,
+  },
   ERR_SITE_CLONE: {
     message: 'This copy of the site folder needs an operator key to open its secrets, and {path} is none.',
     hint: 'Run `muster site accept --operator-key FILE`.',

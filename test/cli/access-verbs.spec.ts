@@ -2,6 +2,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { startSharing } from '../../src/client/folder/share.ts'
+import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { fingerprint } from '../../src/client/admission.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import type { AccessResource, SignedRequestBody } from '../../src/api/resources.ts'
@@ -83,6 +85,7 @@ it('marks the operator key of the site folder', async () => {
     join(agent.directory, 'muster-site.json'),
     JSON.stringify({ name: 'site', operatorKey: 'operator.key' }),
   )
+  await startSharing(new SiteFolder(agent.directory), key, () => undefined)
   const ran = await muster(['access'], { MUSTER_SOCKET: agent.socket, MUSTER_SITE: agent.directory })
   expect(ran.stdout + ran.stderr).toContain(`abababababab…, ${operatorKey.publicKey.slice(0, 12)}… (yours).`)
 })

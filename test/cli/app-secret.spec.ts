@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { armor, Decrypter } from 'age-encryption'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { startSharing } from '../../src/client/folder/share.ts'
+import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { muster } from './fake-agent.ts'
 
 let site = ''
@@ -17,9 +19,10 @@ async function stored(): Promise<unknown> {
   return JSON.parse(await decrypter.decrypt(sealed, 'text'))
 }
 
-beforeEach(() => {
+beforeEach(async () => {
   site = mkdtempSync(join(tmpdir(), 'muster-secret-'))
   writeFileSync(join(site, 'muster-site.json'), '{"name":"shop"}')
+  await startSharing(new SiteFolder(site), undefined, () => undefined)
   writeFileSync(join(site, 'db.env'), 'A=pass#1\r\nB="quoted"\nC=x # old\nD=x \n')
 })
 afterEach(() => rmSync(site, { recursive: true }))

@@ -15,6 +15,8 @@ import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { runCommandLine } from '../../src/cli/run.ts'
 import { createFolder } from '../../src/client/folder/create.ts'
+import { tokenOf, tokenPrimitives } from '../../src/components/keys.ts'
+import { formatToken } from '../../src/core/token/text.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { tokensOf, usableConfig, writePending } from '../../src/client/folder/tokens.ts'
 import { FakeAgent, muster, type Ran } from './fake-agent.ts'
@@ -186,4 +188,16 @@ it('asks the agent that a flag names for the site of a voucher', async () => {
     stdout: '',
     stderr: expect.stringContaining(socket),
   })
+})
+
+it('the folder of a site without an operator key works, and gives Git no secrets', async () => {
+  const { token } = newNetwork({ name: 'shop' })
+  const keyless = formatToken({ ...tokenOf(token), operatorKey: 'none' }, tokenPrimitives)
+  const config = `#cloud-config\nmuster: { token: ${keyless} }\n`
+  expect(await muster(['init', site.directory, '--config', '-'], {}, config)).toMatchObject({ code: 0 })
+  expect(await inFolder('config', 'validate')).toMatchObject({
+    code: 0,
+    stderr: expect.not.stringContaining('Git'),
+  })
+  expect([site.existing('vault'), site.existing('sharedConfig')]).toEqual([undefined, undefined])
 })

@@ -8,6 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { startSharing } from '../../src/client/folder/share.ts'
+import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { report } from '../../src/cli/run.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import { trustImageKeys } from '../../src/os/disk/image-keys.ts'
@@ -41,6 +43,7 @@ beforeEach(async () => {
   writeFileSync(at('site.yaml'), config)
   writeFileSync(at('publisher.key'), publisherKey.export(pem))
   owner = signingKey(at('secrets/image.key'), true)
+  await startSharing(new SiteFolder(site), undefined, () => undefined)
   base = await smallBase(site)
   const { code, stderr } = await iso('--base', base)
   if (code !== 0) throw new Error(stderr)
@@ -94,7 +97,7 @@ it.each<[string, () => unknown]>([
     () => writeFileSync(base, encodeHeader({ architecture: 'riscv64' } as never, publisherKey)),
   ],
   ['has no k3s', () => smallBase(site, { k3s: '' })],
-  ['ERR_SITE_IMAGE_KEY', () => rmSync(at('secrets/image.key'))],
+  ['ERR_SITE_IMAGE_KEY', () => new SiteFolder(site).changeSettings({ imageKey: '../unplugged/image.key' })],
 ])('says "%s", and keeps the previous ISO', async (reason, spoil) => {
   const before = output()
   await spoil()

@@ -8,10 +8,11 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vit
 import { usableConfig } from '../../src/client/folder/tokens.ts'
 import { changeOperators, sealVault, withItem, withOperator } from '../../src/client/folder/vault.ts'
 import { newOperatorKey, readOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
-import { releasedProgram } from '../lab/support/release.ts'
+import { copyOf } from '../stored/stored.ts'
 import { smallBase } from '../support/small-base.ts'
 import { Copy, sshKey, takeApplications } from './sites.ts'
 
+const stored = copyOf('0.4.0')
 let home: string
 let owner: Copy
 const at = (name: string): string => join(home, name)
@@ -83,20 +84,17 @@ it('a clone makes no key, and opens only for an operator', async () => {
 })
 
 it('follows a folder of 0.4.0 through its conversion', async () => {
-  const old = new Copy(at('old'))
-  const words = ['init', at('old'), '--machines', '1', '--ssh-key', sshKey, '--base', at('1.0.0.base')]
-  execFileSync(process.execPath, [releasedProgram('0.4.0')!, ...words], { stdio: 'pipe' })
+  const old = new Copy(join(stored, 'adopted'))
   old.edit('.gitignore', /$/, '/notes/\n')
-  await old.addRelease(password)
-  await old.must('iso')
   old.commit()
-  const before = [...keysOf(old), old.read('site.yaml')]
+  const kept = (copy: Copy): readonly string[] => [copy.read('secrets/apps.key'), copy.read('site.yaml')]
+  const before = kept(old)
   expect(old.git('ls-files')).not.toMatch(/^secrets|^site\./m)
   await old.must('site', 'convert')
   old.commit()
   const clone = old.clone(at('clone'))
   await clone.must('site', 'accept', '--operator-key', old.at('secrets/operator.key'))
-  expect([...keysOf(clone), clone.read('site.yaml')]).toEqual(before)
+  expect(kept(clone)).toEqual(before)
   expect(clone.read('.gitignore')).toContain('/notes/')
 })
 

@@ -1,5 +1,5 @@
 // Proves that what releases stored of applications, volumes, site folders, bases and fleets stays usable.
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { localVolumeOf } from '../../src/adapters/k3s/volumes.ts'
@@ -17,7 +17,7 @@ import { readFleet } from '../../src/client/fleet/status.ts'
 import { verifier } from '../../src/components/app-tools.ts'
 import { verifyingCrypto } from '../../src/components/backup-reading.ts'
 import { openMedia } from '../../src/os/image/media.ts'
-import { muster } from '../cli/fake-agent.ts'
+import { muster, type Ran } from '../cli/fake-agent.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 import { copyOf, storedJson } from './stored.ts'
 
@@ -60,11 +60,39 @@ describe.each(['0.4.0', '0.5.0'])('%s', (release) => {
 
   it('makes an ISO in a site folder, from the base whose publisher it trusts', async () => {
     const site = join(root, 'shop')
+    expect(await muster(['site', 'convert'], { MUSTER_SITE: site })).toMatchObject({ code: 0 })
     const made = await muster(['iso', '--base', join(root, '1.0.0.base')], { MUSTER_SITE: site })
     expect(made).toMatchObject({ code: 0, stderr: expect.not.stringContaining('on first use') })
     const [token] = /muster2-\w+/.exec(readFileSync(join(site, 'site.yaml'), 'utf8'))!
     expect(String(openMedia(join(site, 'out/muster.iso')).read('config.yaml'))).toContain(token)
   })
+})
+
+describe('a site folder of 0.4.0', () => {
+  const root = copyOf('0.4.0')
+
+  it.each(['shop', 'adopted'])(
+    'asks for its conversion, which keeps its configuration and keys: %s',
+    async (name) => {
+      const site = join(root, name)
+      const run = (line: string): Promise<Ran> => muster(line.split(' '), { MUSTER_SITE: site })
+      const own = globSync(`${site}/{site.yaml,secrets/*.key}`)
+      const before = own.map((path) => readFileSync(path))
+      const files = globSync(`${site}/**`)
+      for (const line of ['iso', 'get nodes', 'config apply', 'site accept'])
+        expect(await run(line)).toMatchObject({
+          code: 1,
+          stderr: expect.stringContaining('`muster site convert`'),
+        })
+      expect(globSync(`${site}/**`)).toEqual(files)
+      expect(await run('site convert')).toMatchObject({
+        code: 0,
+        stderr: expect.stringContaining('To commit'),
+      })
+      expect(await run('site accept')).toMatchObject({ code: 0 })
+      expect([own.length, own.map((path) => readFileSync(path))]).toEqual([3, before])
+    },
+  )
 })
 
 describe('what is new in 0.5.0', () => {

@@ -54,7 +54,7 @@ async function createKeys({ flags, words, terminal, site }: Invocation): Promise
       [directory, flags.text('replaces')].some((path) => path && resolve(path) === current))
   if (isOwn)
     await site.changeSettings({ secureBoot: relative(site.directory, directory).replaceAll(sep, '/') })
-  if (isOwn && site.isShared && !site.stored(directory).startsWith('secrets/'))
+  if (isOwn && !site.stored(directory).startsWith('secrets/'))
     say('warning: only keys below secrets/ go into secrets.age, so a clone of this folder lacks these')
   if (from === 'none') say("warning: without Microsoft's CAs, a machine with add-in cards may not start")
   say(`Wrote ${directory}. Keep it secret and back it up: anyone who has it can unlock a stolen machine.

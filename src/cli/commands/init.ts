@@ -120,13 +120,10 @@ async function init(invocation: Invocation): Promise<void> {
     value && isAbsolute(value) ? site.stored(value) : value
   await site.changeSettings({ base: stored(given), k3s: stored(k3s) })
   await draft.complete?.(site)
-  if (site.existing('operatorKey') !== undefined) {
-    const { saveSite, printTo } = await import('../site-run.ts')
-    await (
-      await import('../../client/folder/share.ts')
-    ).startSharing(site, site.path('operatorKey'), printTo(invocation))
-    await saveSite(invocation, site)
-  }
+  const { saveSite, printTo } = await import('../site-run.ts')
+  const { startSharing } = await import('../../client/folder/share.ts')
+  await startSharing(site, site.existing('operatorKey'), printTo(invocation))
+  await saveSite(invocation, site)
   terminal.stderr
     .write(`Created ${site.directory}${flags.isSet('config') ? '' : ', with an operator key and a key for images'}.
 Keep it in Git, and back up ${site.path('operatorKey')}: with those two, nothing is lost.

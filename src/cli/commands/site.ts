@@ -19,9 +19,10 @@ terminal, and a script needs this one.`,
   },
   {
     path: ['site', 'convert'],
+    opensSite: true,
     summary: 'Let Git hold the configuration and the secrets of a folder of muster 0.4.0',
     description: `Adds \`site.shared.yaml\` and \`secrets.age\`, and replaces \`README.md\` and muster's part of \`.gitignore\`. The cluster
-does not change. Afterwards, the folder needs muster 0.5.0.`,
+does not change. No other command works in such a folder. Like \`muster site accept\`, it shows what Git has changed.`,
     flags: signingFlags,
     examples: ['muster site convert'],
     run: async (invocation) => (await import('../site-sharing.ts')).convert(invocation, folderOf(invocation)),

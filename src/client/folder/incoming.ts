@@ -39,13 +39,12 @@ export function readIncoming(site: SiteFolder): Incoming {
   const tracked = (index?.isUnknown ? local.tracked : index?.entries) ?? {}
   const links = Object.keys(tracked).filter((path) => /^1[26]0000/.test(tracked[path]!))
   const isLinked = (path: string): boolean => links.some((link) => `${path}/`.startsWith(`${link}/`))
-  refuseTracked(site, Object.keys(tracked))
+  refuseTracked(Object.keys(tracked))
   const texts = textsOf(site, isLinked)
   const accepted = { tracked, accepted: texts, ...(index && { acceptedAt: Date.now() }) }
-  // A folder of 0.4.0 is taken as it is. A clone is shown whole.
-  const isNew = local.accepted === undefined
-  if (isNew && (index === undefined || !site.isShared))
-    return { isInGit: index !== undefined, text: '', needsConsent: false, accepted }
+  // A new clone is shown whole.
+  if (local.accepted === undefined && index === undefined)
+    return { isInGit: false, text: '', needsConsent: false, accepted }
   const paths = Object.keys({ ...local.tracked, ...tracked, ...local.accepted, ...texts }).toSorted()
   const inputs = inputsOf(site)
   const shown: string[] = []
@@ -97,9 +96,8 @@ function isTouched(site: SiteFolder, path: string, tracked: GitIndex['entries'],
   return changedAt + 20 > (local.acceptedAt ?? 0)
 }
 
-function refuseTracked(site: SiteFolder, paths: readonly string[]): void {
-  const isState = (path: string): boolean => path.toLowerCase() === layout.local || /^secrets$/i.test(path)
-  const found = paths.filter((path) => isState(path) || (privateFile.test(path) && site.isShared))
+function refuseTracked(paths: readonly string[]): void {
+  const found = paths.filter((path) => privateFile.test(path))
   if (found.length === 0) return
   throw new MusterError('ERR_SITE_GIT', {
     detail: `Git tracks ${printable(found.join(', '))}, which must stay on this computer`,

@@ -60,8 +60,7 @@ export async function noteTexts(site: SiteFolder): Promise<void> {
     await noteSeen(site, 'config', [...earlier, ownConfig(site)?.text ?? copy].flatMap(configDigests))
   }
   for (const name of appsOf(site))
-    if (site.isShared || `app/${name}` in seen)
-      await noteSeen(site, `app/${name}`, [settingsDigest(await readSiteValues(site, name))])
+    await noteSeen(site, `app/${name}`, [settingsDigest(await readSiteValues(site, name))])
 }
 
 /** Notes what the commits that are new to this copy had. A merge has their changes, but need not have their texts. */
@@ -101,9 +100,9 @@ export function isConfigUnseen(
 
 /** Throws ERR_SITE_CHANGED if the site has values or secrets for an application that this copy has never had. */
 export function requireAppSeen(site: SiteFolder, { name, settings }: AppItem, applied: string): void {
-  const known = site.local().seen?.[`app/${name}`] ?? (site.isShared ? [] : undefined)
+  const known = site.local().seen?.[`app/${name}`] ?? []
   const empty = settingsDigest({ values: {}, secrets: '' })
-  if (settings === undefined || known === undefined || [...known, applied, empty].includes(settings)) return
+  if (settings === undefined || [...known, applied, empty].includes(settings)) return
   throw new MusterError('ERR_SITE_CHANGED', {
     subject: `values or secrets of ${name}`,
     remedy: '`muster app diff` shows what this release would change.',

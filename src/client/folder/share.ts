@@ -51,12 +51,18 @@ An ISO contains the token: anyone who has it can add machines.
 `
 }
 
-/** Gives a folder its vault, for the operator key at this path. The next synchronisation writes the files for Git. */
-export function startSharing(site: SiteFolder, path: string, print: (line: string) => void): Promise<void> {
+/** Gives a folder its vault, for the operator key at this path, if the site has one. The next synchronisation writes the files for Git. */
+export function startSharing(
+  site: SiteFolder,
+  path: string | undefined,
+  print: (line: string) => void,
+): Promise<void> {
   return site.locked(async () => {
-    const { publicKey } = await readOperatorKey(path)
+    const { vault = newVault() } = site.local()
+    const key = path === undefined ? undefined : await readOperatorKey(path)
     await provideAppsKey(site, print)
-    await site.changeLocal({ vault: withOperator(newVault(), publicKey, true) })
+    await site.changeLocal({ vault: key ? withOperator(vault, key.publicKey, true) : vault })
+    if (path === undefined) return
     if (site.stored(path) === layout.operatorKey && site.settings().operatorKey === undefined) return
     await site.useOperatorKey(path)
     await site.changeSettings({ operatorKey: undefined })

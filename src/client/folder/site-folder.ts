@@ -71,8 +71,8 @@ export class SiteFolder {
     }
   }
 
-  /** Whether Git gets its configuration and secrets. A folder of 0.4.0 needs `muster site convert` for that. */
-  get isShared(): boolean {
+  /** Whether it has a vault. A folder of 0.4.0 has none, and only `muster site convert` opens it. */
+  get isConverted(): boolean {
     return (
       (this.existing('vault') ?? this.existing('sharedConfig')) !== undefined ||
       this.local().vault !== undefined
@@ -141,8 +141,7 @@ export class SiteFolder {
 
   /** Each person has a key of their own, so its path stays out of Git. */
   useOperatorKey(path: string): Promise<void> {
-    const change = { operatorKey: this.stored(path) }
-    return this.isShared ? this.changeLocal(change) : this.changeSettings(change)
+    return this.changeLocal({ operatorKey: this.stored(path) })
   }
 
   /** None if the file is missing or damaged. */

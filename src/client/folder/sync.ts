@@ -24,12 +24,12 @@ export interface SyncUser extends KeyHolder {
 export function syncFolder(site: SiteFolder, user: SyncUser): Promise<void> {
   return site.locked(async () => {
     await mergeAppSecrets(site, user.print)
-    const { isShared, directory } = site
+    const { directory } = site
     const { commit, acceptedAt } = site.local()
     const incoming = readIncoming(site)
     const shared = [layout.sharedConfig, layout.vault, layout.apps]
-    const commits = isShared && incoming.isInGit ? commitsAfter(directory, commit, shared) : []
-    const pulled = isShared ? await readPulled(site, commits, user) : undefined
+    const commits = incoming.isInGit ? commitsAfter(directory, commit, shared) : []
+    const pulled = await readPulled(site, commits, user)
     const text = incoming.text + (pulled?.text ?? '')
     if (incoming.needsConsent || pulled?.needsConsent) await user.consent(text)
     else if (text !== '') user.print(text.trimEnd())
@@ -37,7 +37,7 @@ export function syncFolder(site: SiteFolder, user: SyncUser): Promise<void> {
       await protectSecrets(site, incoming.isInGit && (acceptedAt === undefined || commits.length > 0))
       await site.changeLocal(incoming.accepted)
     })
-    if (isShared) await exchange(site, user, pulled)
+    await exchange(site, user, pulled)
     await unlessReadOnly(async () => {
       await noteTexts(site)
       await noteCommits(site, commits)
@@ -53,11 +53,8 @@ function unlessReadOnly(work: () => Promise<void>): Promise<void> {
 /** A commit or another branch can take the folder's .gitignore away, but not these. */
 async function protectSecrets(site: SiteFolder, hasNewCommits: boolean): Promise<void> {
   const name = `${layout.secrets}/${layout.ignored}`
-  // The owner of a folder of 0.4.0 may commit its keys, with a tool that encrypts them.
-  const text = site.isShared ? '*\n' : '.gitignore\nlocal.json\nlock\n'
-  if (site.text(name) === undefined || (site.isShared && site.text(name) !== text))
-    await site.writeFile(name, text)
-  if (site.isShared && hasNewCommits) exclude(site.directory, [layout.config, layout.output, layout.nodes])
+  if (site.text(name) !== '*\n') await site.writeFile(name, '*\n')
+  if (hasNewCommits) exclude(site.directory, [layout.config, layout.output, layout.nodes])
 }
 
 async function exchange(site: SiteFolder, user: SyncUser, pulled: Pulled | undefined): Promise<void> {
@@ -96,6 +93,8 @@ function withOwn(site: SiteFolder, vault: Vault, serial?: number): Vault {
 async function publish(site: SiteFolder, vault: Vault, user: SyncUser): Promise<void> {
   const written: string[] = []
   const operators = operatorsOf(vault)
+  // The site has no operator key, so nobody could open the vault.
+  if (operators.length === 0) return
   if (site.existing('vault') === undefined || site.local().sealed?.items !== digestOf(vault.items)) {
     const [key] = await keysAtHand(user, (publicKey) => operators.includes(publicKey))
     if (key === undefined) throw new Error(`None of the operator keys of ${layout.vault} is at hand.`)

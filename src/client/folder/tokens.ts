@@ -52,7 +52,7 @@ export function ownConfig(site: SiteFolder): FolderConfig | undefined {
 export function usableConfig(site: SiteFolder): FolderConfig {
   const config = ownConfig(site) ?? configIn(site.path('configCopy'))
   if (config !== undefined) return config
-  if (site.isShared && site.local().vault === undefined)
+  if (site.isConverted && site.local().vault === undefined)
     throw new MusterError('ERR_SITE_CLONE', { path: site.path('operatorKey') })
   const detail = 'it is missing, has errors, or has no `muster.token`'
   throw new MusterError('ERR_SITE_FOLDER', { path: site.path('config'), detail })
