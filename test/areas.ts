@@ -184,7 +184,6 @@ export const areas: Readonly<Record<string, Area>> = {
   rollouts: {
     paths: [
       feature('releases'),
-      'src/client/legacy/**',
       'src/core/*/{reboot,rollout,schedule}*.ts',
       'src/os/{releases,site-config}/**',
       'src/{cli,client}/rollout/**',

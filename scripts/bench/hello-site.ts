@@ -39,7 +39,7 @@ export async function onSite<T>(
       lab.hosts.map((host) => host.name),
       nodes < 3 ? 1 : 3,
     )
-    createFolder(lab)
+    await createFolder(lab)
     return await measure(lab, image)
   } finally {
     await lab.down()

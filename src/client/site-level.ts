@@ -10,6 +10,12 @@ export function belowLevel(level: number): MusterError {
  * Refuses a cluster whose nodes may not understand this version's requests, or run beside its image. Call it before anything
  * is uploaded or signed. A site that has not bootstrapped has no level yet. Throws ERR_SITE_LEVEL.
  */
-export function requireLevel({ clusterId, level = 1 }: { readonly clusterId: string; readonly level?: number }): void {
+export function requireLevel({
+  clusterId,
+  level = 1,
+}: {
+  readonly clusterId: string
+  readonly level?: number
+}): void {
   if (clusterId !== '' && level < levelMin) throw belowLevel(level)
 }

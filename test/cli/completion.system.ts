@@ -11,7 +11,7 @@ describe('completion', () => {
   it('knows what may follow at every place', () => {
     const places = new Map(placesOf(commands).map(({ words, candidates }) => [words, [...candidates.keys()]]))
     expect(places.get('')).toEqual(expect.arrayContaining(['status', 'lab', 'get', 'generate-token']))
-    expect(places.get('get')).toEqual(expect.arrayContaining(['members', 'plan']))
+    expect(places.get('get')).toEqual(expect.arrayContaining(['nodes', 'plan']))
     expect(places.get('lab up')).toEqual(expect.arrayContaining(['--nodes', '--network', '--help']))
   })
 
@@ -24,7 +24,6 @@ describe('completion', () => {
         'conditions',
         'controllers',
         'machines',
-        'members',
         'nodes',
         'operations',
         'peers',
@@ -42,7 +41,7 @@ describe('completion', () => {
     ['muster token inspect --f', ['--file']],
     ['muster lab exec h1 --n', ['--name']],
     ['muster --h', ['--host']],
-    ['muster --host admin@h1 get me', ['members']],
+    ['muster --host admin@h1 get no', ['nodes']],
     ['muster status --host admin@h1 --w', ['--watch']],
     ['muster wait a', ['active']],
     ['muster lab wait ', ['active', 'chartered', 'ready']],
@@ -51,13 +50,13 @@ describe('completion', () => {
     ['muster start --without ', ['edge-12', 'edge-3', 'h1']],
     ['muster lab exec ', ['h1', 'h2']],
     ['muster lab kill h1 ', ['h1', 'h2']],
-    ['muster --host admin@h1 remove edge-', ['']],
+    ['muster --host admin@h1 node remove edge-', ['']],
   ]
 
   it('takes an address that bash has split for one', () => {
     const script = `${completionScript('bash', commands)}
-COMP_WORDS=(muster --host admin @ 192.0.2.7 : 22 get me); COMP_CWORD=8; _muster; echo "\${COMPREPLY[@]}"`
-    expect(execFileSync('bash', ['-c', script], { encoding: 'utf8' })).toBe('members\n')
+COMP_WORDS=(muster --host admin @ 192.0.2.7 : 22 get no); COMP_CWORD=8; _muster; echo "\${COMPREPLY[@]}"`
+    expect(execFileSync('bash', ['-c', script], { encoding: 'utf8' })).toBe('nodes\n')
   })
 
   // Prints tables as a cluster and a lab would.

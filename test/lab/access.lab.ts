@@ -55,7 +55,7 @@ describe('a site whose operator lets machines in', () => {
     )
     const fingerprints = await Promise.all(founders.map((host) => shownFingerprint(lab, host)))
     expect(new Set(fingerprints).size).toBe(5)
-    await order(lab, 'h1', ['admit', ...fingerprints.map(String)])
+    await order(lab, 'h1', ['node', 'admit', ...fingerprints.map(String)])
     const formed = await whole(lab, 'their own cluster', founders)
     expect(clustersOf(formed).size).toBe(2)
     expect(clustersOf(only(formed, founders)).size).toBe(1)
@@ -78,7 +78,7 @@ describe('a site whose operator lets machines in', () => {
       expect((await lab.exec('h6', ['muster', 'kubeconfig'])).code).toBe(3)
       const fingerprint = await shownFingerprint(lab, 'h6')
       expect((await lab.exec(server, ['muster', 'access'])).stdout).toContain(`${fingerprint}`)
-      await order(lab, server, ['admit', `${fingerprint}`])
+      await order(lab, server, ['node', 'admit', `${fingerprint}`])
       inside = [...founders, 'h6']
       await nodesReady(lab, await whole(lab, 'it is in', inside))
     },
@@ -149,7 +149,14 @@ describe('a site whose operator lets machines in', () => {
     await order(lab, host, ['operator', 'add', second])
     await order(lab, host, ['spec', 'set', 'timers.promote_after=7s'], second)
     await order(lab, host, ['operator', 'remove', operatorKeyOf(lab.state)], second)
-    const late = ['muster', 'spec', 'set', 'timers.promote_after=8s', '--key', operatorKeyOf(lab.state)]
+    const late = [
+      'muster',
+      'spec',
+      'set',
+      'timers.promote_after=8s',
+      '--operator-key',
+      operatorKeyOf(lab.state),
+    ]
     const refused = await lab.exec(host, late)
     expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('ERR_OPERATOR_KEY') })
     await order(lab, host, ['spec', 'set', 'timers.promote_after=8s'], second)
@@ -161,7 +168,7 @@ describe('a site whose operator lets machines in', () => {
     const [on = ''] = rest
     // Each of them has a link, the overlay, and the API at four addresses; servers are in etcd.
     expect((await tiesOf(lab, said, out)).length).toBeGreaterThan(6 * out.length)
-    await order(lab, on, ['ban', ...out.map((host) => said.get(host)!.assignment!.name)])
+    await order(lab, on, ['node', 'ban', ...out.map((host) => said.get(host)!.assignment!.name)])
     let ties: readonly string[] = []
     await eventually(
       lab,

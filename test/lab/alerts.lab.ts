@@ -59,11 +59,18 @@ it.skipIf(isSkipped)(
       await muster(lab, `backup create ${images.path}/backup.age`)
       await hears('resolved', 'BackupFailed')
 
-      await upgraded(lab, 'h1', '--no-wait', '--site', imageIn(images.path, '2'))
+      await upgraded(lab, 'h1', 'start', '--no-wait', '--image', imageIn(images.path, '2'))
       await rolloutUntil(lab, 'all run the image', 180, ({ items }) =>
         items.every(({ progress }) => progress === 'done'),
       )
-      await upgraded(lab, 'h1', '--no-wait', '--site', imageIn(images.path, '3', { faults: { 0: 'panic' } }))
+      await upgraded(
+        lab,
+        'h1',
+        'start',
+        '--no-wait',
+        '--image',
+        imageIn(images.path, '3', { faults: { 0: 'panic' } }),
+      )
       await hears('firing', 'RolloutHalted')
       await upgraded(lab, 'h1', 'abort')
       await hears('resolved', 'RolloutHalted')

@@ -32,7 +32,7 @@ import { cutPowerInFormation } from './disasters/blackout.ts'
 import { twoMachines } from './disasters/two-machines.ts'
 
 const all = ['h1', 'h2', 'h3']
-const key = ['--key', 'muster-operator.key']
+const key = ['--operator-key', 'muster-operator.key']
 const thief = fileURLToPath(new URL('fixtures/stolen-disk.ts', import.meta.url))
 
 describe('a site of three servers', () => {
@@ -62,7 +62,7 @@ describe('a site of three servers', () => {
       [['recover', ...key, '--yes'], 'nothing to recover'],
       [['recover', '--lost', 'h2', ...key, '--yes'], 'h2 can be reached'],
       [['restore', 'short.age', ...key, '--yes'], 'ERR_BACKUP_TRUNCATED'],
-      [['restore', 'site.age', '--key', 'other.key', '--yes'], 'ERR_BACKUP_KEY'],
+      [['restore', 'site.age', '--operator-key', 'other.key', '--yes'], 'ERR_BACKUP_KEY'],
       [['restore', 'site.age', ...key], 'pass --yes'],
     ] as const
     for (const [words, cause] of refusals)

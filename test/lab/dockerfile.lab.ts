@@ -73,7 +73,7 @@ describe.skipIf(lacking !== '')(`the default Dockerfile${skipNote(lacking)}`, ()
       buildDockerfile(at('other'), tag)
     }
     buildah('push', '--quiet', 'other-root', `docker-archive:${at('other.tar')}`)
-    const flags = '--from docker-archive:other.tar --with iscsi --key image.key --out other-image'
+    const flags = '--from docker-archive:other.tar --with iscsi --signing-key image.key --out other-image'
     const built = muster(60_001, 'build', ...flags.split(' '))
     expect(built.status, built.stderr).toBe(0)
     expect(built.stderr).toMatch(/adding from Debian: .*restic/)
@@ -119,7 +119,7 @@ describe.skipIf(lacking !== '')(`the default Dockerfile${skipNote(lacking)}`, ()
         'build',
         '--from',
         from,
-        '--key',
+        '--signing-key',
         'image.key',
         '--out',
         `out${index}`,

@@ -50,7 +50,7 @@ it.skipIf(isSkipped || !isAble)(`an order from a laptop leaves no key behind${no
     const waited = await laptop.muster('--host', 'far', 'wait', 'ready', '--timeout', `${240 * timeFactor}`)
     expect(waited.code, waited.stderr).toBe(0)
 
-    const order = ['spec', 'set', 'timers.dead_after=7m', '--key', key]
+    const order = ['spec', 'set', 'timers.dead_after=7m', '--operator-key', key]
     expect(await laptop.muster('--host', 'far', ...order)).toMatchObject({
       code: 0,
       stderr: expect.stringMatching(/^applied in plan generation \d+$/m),

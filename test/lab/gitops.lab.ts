@@ -172,7 +172,7 @@ function inGit(path: string): string {
 async function asOperator(script: string): Promise<string> {
   const signed = script.replaceAll(
     /muster (rollout \w+|config apply)/g,
-    `$& --key ${operatorKeyOf(lab.state)}`,
+    `$& --operator-key ${operatorKeyOf(lab.state)}`,
   )
   const { code, stdout, stderr } = await lab.exec('h1', ['sh', '-ec', `cd ${inGit('')}\n${signed}`], '', {
     timeoutMs,

@@ -130,7 +130,14 @@ describe('one cluster', () => {
     const label = '["example.com/flags=new"]'
     const settings = ['serverArgs', 'agentArgs'].map((args) => `k3s.${args}.node-label=${label}`)
     const key = join(lab.state.directory, 'operator.key')
-    const { code, stderr } = await lab.exec(server, ['muster', 'spec', 'set', ...settings, '--key', key])
+    const { code, stderr } = await lab.exec(server, [
+      'muster',
+      'spec',
+      'set',
+      ...settings,
+      '--operator-key',
+      key,
+    ])
     expect(code, stderr).toBe(0)
     let old: readonly string[] = []
     await eventually(

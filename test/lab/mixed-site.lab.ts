@@ -65,7 +65,7 @@ it.skipIf(isSkipped)(`each architecture gets its own image${skipNote}`, async ()
     }
 
     const [uploaded, pulled, followed] = [pairOf('2'), pairOf('3'), pairOf('4')]
-    await upgraded(lab, 'h1', '--site', uploaded[0], '--site', uploaded[1], '--no-wait')
+    await upgraded(lab, 'h1', 'start', '--image', uploaded[0], '--image', uploaded[1], '--no-wait')
     await expectBooted(uploaded)
 
     const enter = [
@@ -91,7 +91,7 @@ it.skipIf(isSkipped)(`each architecture gets its own image${skipNote}`, async ()
         ).toMatchObject({ code: 0 })
     }
     await push(pulled)
-    await upgraded(lab, 'h1', '--site', tag, '--follow', '--poll-interval', '5s', '--no-wait')
+    await upgraded(lab, 'h1', 'start', '--image', tag, '--follow', '--poll-interval', '5s', '--no-wait')
     await expectBooted(pulled)
 
     await push(followed)

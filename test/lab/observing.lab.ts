@@ -141,7 +141,7 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
         for (const { name, addresses } of site.nodes)
           targets.set(name, `${addresses.find((one) => !one.includes(':'))}:9471`)
       }
-      expect(await muster(lab, 'h2', 'status', '--site')).toMatch(
+      expect(await muster(lab, 'h2', 'status', '--all')).toMatch(
         /^Site: +3 of 3 nodes ready.*as h2 sees it\n[^]*\nh3 +\w+ +control-plane /,
       )
 
@@ -212,7 +212,7 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
       await lab.start('h2')
       await told(lab, story)
       process.stdout.write(await muster(lab, 'h1', 'events'))
-      process.stdout.write(await muster(lab, 'h1', 'status', '--site'))
+      process.stdout.write(await muster(lab, 'h1', 'status', '--all'))
 
       for (const host of hosts) {
         const { items, time } = await told(lab, story, host)

@@ -97,7 +97,7 @@ describe('three servers without a spare', () => {
     expect(await fromH3()).toEqual(expect.arrayContaining(before))
     const key = join(lab.state.directory, 'operator.key')
     writeFileSync(key, `${operatorKey.privateKeyText}\n`, { mode: 0o600 })
-    const { code, stderr } = await lab.exec('h1', ['muster', 'ban', 'h3', '--key', key])
+    const { code, stderr } = await lab.exec('h1', ['muster', 'node', 'ban', 'h3', '--operator-key', key])
     expect(code, stderr).toBe(0)
     await becomes(lab, fromH3, [])
     // If it led etcd, the other two hold an election first.

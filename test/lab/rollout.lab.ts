@@ -58,7 +58,7 @@ it.skipIf(isSkipped)(`stops at each machine on which the image is bad${skipNote}
       faults: { 2: 'no-k3s', 3: 'panic', 4: 'hang', 5: 'panic' },
     })
     const before = startsOf(lab)
-    const first = await upgrade(lab, worker, '--site', image, '--max-unavailable', '2')
+    const first = await upgrade(lab, worker, 'start', '--image', image, '--max-unavailable', '2')
     expect(first, `${first.stdout}${first.stderr}`).toMatchObject({ code: 1 })
 
     // One machine has the image, one tried it three times and went back, and no other one restarts.
@@ -103,7 +103,7 @@ it.skipIf(isSkipped)(`goes on whatever is switched off, full or ordered meanwhil
     const bytes = 16 * 1_024 * 1_024
     const paths = ['2', '3'].map((version) => imageIn(join(images, 'luck'), version, { bytes }))
     const hosts = [server, busy]
-    const orders = hosts.map((host, at) => upgrade(lab, host, '--site', paths[at]!))
+    const orders = hosts.map((host, at) => upgrade(lab, host, 'start', '--image', paths[at]!))
     const { at: lost, result } = await Promise.race(
       orders.map(async (one, at) => ({ at, result: await one })),
     )
@@ -140,7 +140,7 @@ it.skipIf(isSkipped)(`goes on whatever is switched off, full or ordered meanwhil
     const starts = startsOf(lab)
     await sleep(5_000)
     expect(startsOf(lab)).toEqual(starts)
-    await upgraded(lab, busy, '--site', wanted, '--no-wait')
+    await upgraded(lab, busy, 'start', '--image', wanted, '--no-wait')
 
     // A machine whose pods cannot move holds nobody up but itself, and says why.
     await until(

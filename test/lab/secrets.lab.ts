@@ -166,7 +166,7 @@ async function output(lab: Lab, host: string, ...command: string[]): Promise<str
 
 /** All that the page's server sends, until its stream has these words: files, session, stream, and the result of an action. */
 async function servedPage(lab: Lab, host: string, words: RegExp): Promise<string> {
-  const flags = ['--web', '--socket', lab.socket(host), '--key', operatorKeyOf(lab.state)]
+  const flags = ['--web', '--socket', lab.socket(host), '--operator-key', operatorKeyOf(lab.state)]
   const command = spawn(process.execPath, [bundle, 'dashboard', ...flags], {
     stdio: ['ignore', 'pipe', 'ignore'],
   })
@@ -268,7 +268,7 @@ it.skipIf(isSkipped)(`no secret is in the bundle, the metrics, the events or the
         const outlets = {
           bundle: archive,
           events: await output(lab, host, 'muster', 'events', '-o', 'json'),
-          site: await output(lab, host, 'muster', 'status', '--site', '-o', 'json'),
+          site: await output(lab, host, 'muster', 'status', '--all', '-o', 'json'),
           page: await servedPage(lab, host, /h1 is not ready[^\n]*"plans":\[\{/),
         }
         for (const [name, text] of Object.entries(outlets)) {

@@ -84,7 +84,7 @@ export function siteWithAddress(): void {
       await lab.heal()
       await holderOf(lab)
       await restart(lab, [])
-      expect(await on(lab, holder, 'kubectl get nodes -o json; muster get members -o json')).not.toContain(
+      expect(await on(lab, holder, 'kubectl get nodes -o json; muster get nodes -o json')).not.toContain(
         siteAddress,
       )
     },

@@ -93,7 +93,7 @@ export function promotions(): void {
         for (const tag of ['canary', 'stable']) await registry.push(image, channel(tag))
         await expect.poll(() => fleet('status'), patience).toContain('3 sites: 3 healthy.')
         for (const { host, tag, path } of sites) {
-          const words = `muster upgrade --site ${channel(tag)} --follow --poll-interval 5s --key ${path}.key`
+          const words = `muster rollout start --image ${channel(tag)} --follow --poll-interval 5s --operator-key ${path}.key`
           await expect.poll(() => lab.exec(host.name, words.split(' ')), patience).toMatchObject({ code: 0 })
         }
 

@@ -94,7 +94,7 @@ export async function succeed(
 }
 
 export function signed(lab: Lab, ...words: readonly string[]): Promise<string> {
-  return succeed(lab, ['muster', ...words, '--yes', '--key', operatorKeyOf(lab.state)])
+  return succeed(lab, ['muster', ...words, '--yes', '--operator-key', operatorKeyOf(lab.state)])
 }
 
 function clientOf(lab: Lab): MusterClient {

@@ -85,7 +85,7 @@ export function follow(lab: Lab, heading: string): Promise<string> {
 }
 
 /** A site folder for the lab's token and keys. */
-export function createFolder(lab: Lab, base = 'none'): void {
+export async function createFolder(lab: Lab, base = 'none'): Promise<void> {
   const [token] = /muster\d-[\w-]+/.exec(readFileSync(join(lab.state.directory, 'config.yaml'), 'utf8'))!
   const user =
     '{ name: admin, groups: [admin], ssh_authorized_keys: [ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl] }'
@@ -98,6 +98,7 @@ export function createFolder(lab: Lab, base = 'none'): void {
   write(lab, 'secrets/image.key', labSigningKey.export({ type: 'pkcs8', format: 'pem' }).toString())
   copyFileSync(operatorKeyOf(lab.state), join(folderOf(lab), 'secrets/operator.key'))
   write(lab, 'hello.env', `PASSWORD=${password}\n`)
+  await succeed(lab, 'muster site convert')
 }
 
 function fileOfPage(name: string): string {

@@ -66,7 +66,7 @@ export function installFromNetwork(lab: Lab): Promise<void> {
 
 /** No command reaches the site. */
 async function install(lab: Lab, copy: typeof copyFromIso): Promise<void> {
-  createFolder(lab, await smallBase(lab.state.directory, { version: '1' }))
+  await createFolder(lab, await smallBase(lab.state.directory, { version: '1' }))
   writeHello(lab, '1.0.0')
   await follow(lab, 'Build a release')
   await follow(lab, 'Install it with the machines')

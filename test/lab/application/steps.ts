@@ -58,7 +58,7 @@ function muster(lab: Lab, ...words: readonly string[]): Promise<string> {
 }
 
 async function sign(lab: Lab, ...words: readonly string[]): Promise<void> {
-  await muster(lab, ...words, '--key', operatorKeyOf(lab.state))
+  await muster(lab, ...words, '--operator-key', operatorKeyOf(lab.state))
 }
 
 /** The host that runs the command reboots too, so it cannot wait for the end. */
@@ -124,7 +124,7 @@ async function addVolume(lab: Lab): Promise<void> {
   const path = join(lab.state.directory, 'site.yaml')
   const volumes = ['orders', 'archive']
   writeFileSync(path, withShop(await muster(lab, 'config', 'site'), volumes), { mode: 0o600 })
-  await rollOut(lab, 'done', 'config', 'apply', '--site', path)
+  await rollOut(lab, 'done', 'config', 'apply', '--file', path)
   await shopAnswers(lab, hostsOn(lab), volumes)
 }
 
@@ -139,14 +139,14 @@ function nextImage(lab: Lab, faults: Record<number, LabFault> = {}): string {
 
 async function rollOutImage(lab: Lab): Promise<void> {
   const next = Math.max(...versionsOf(lab)) + 1
-  await rollOut(lab, 'done', 'upgrade', '--site', nextImage(lab))
+  await rollOut(lab, 'done', 'rollout', 'start', '--image', nextImage(lab))
   assert.deepEqual(versionsOf(lab), [next, next, next])
 }
 
 /** k3s is ready with this image, but its pods do not work. One node tries it, and falls back. */
 export async function rollOutBrokenImage(lab: Lab): Promise<void> {
   const [starts, versions] = [startsOf(lab), versionsOf(lab)]
-  await rollOut(lab, 'halted', 'upgrade', '--site', nextImage(lab, { 0: 'no-pods' }))
+  await rollOut(lab, 'halted', 'rollout', 'start', '--image', nextImage(lab, { 0: 'no-pods' }))
   await shopAnswers(lab, hostsOn(lab))
   const rebooted = hostsOn(lab).filter((host) => startsOf(lab).get(host) !== starts.get(host))
   assert.equal(rebooted.length, 1, `these nodes rebooted: ${rebooted.join(', ')}`)
@@ -174,7 +174,7 @@ async function replaceServer(lab: Lab): Promise<void> {
   await lab.cutPower(dead)
   await lab.add()
   await settled(lab, hostsOn(lab), 3)
-  await sign(lab, 'remove', dead)
+  await sign(lab, 'node', 'remove', dead)
   await rolloutUntil(lab, 'the new node catches up', 300, ({ state }) => state === 'done' || state === 'none')
   await sign(lab, 'spec', 'set', 'timers.dead_after=5m')
 }

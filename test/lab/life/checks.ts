@@ -154,8 +154,8 @@ function changesHold(site: Site): Promise<readonly string[]> {
 const outsideTexts: Readonly<Record<Outside, RegExp>> = {
   banned: /^AccessGranted: The operator has banned this node/,
   left: /^(Nothing\. )?This node has left the cluster/,
-  removed: /muster admit/,
-  'not admitted': /muster admit/,
+  removed: /muster node admit/,
+  'not admitted': /muster node admit/,
   'old token': /^AccessGranted: This machine's token is no longer valid/m,
 }
 

@@ -69,7 +69,11 @@ async function succeed(site: Site, host: string, words: readonly string[]): Prom
 
 /** Runs a command that needs the operator key, on any member. */
 function sign(site: Site, ...words: readonly string[]): Promise<Finished> {
-  return succeed(site, pick(site, site.members.keys()), [...words, '--key', operatorKeyOf(site.lab.state)])
+  return succeed(site, pick(site, site.members.keys()), [
+    ...words,
+    '--operator-key',
+    operatorKeyOf(site.lab.state),
+  ])
 }
 
 /** Installs a new machine with this file. */
@@ -116,13 +120,13 @@ async function applyConfig(site: Site): Promise<string> {
   // As docs/guides/changing.md says: this file may have a token that was rotated since.
   const { stdout } = await succeed(site, pick(site, site.members.keys()), ['config', 'site'])
   writeFileSync(path, change(stdout), { mode: 0o600 })
-  await sign(site, 'config', 'apply', '--site', path, '--no-wait')
+  await sign(site, 'config', 'apply', '--file', path, '--no-wait')
   return site.applied
 }
 
 async function upgrade(site: Site): Promise<string> {
   const image = imageIn(join(site.lab.state.directory, 'images'), `${++site.version}`)
-  await sign(site, 'upgrade', '--site', image, '--no-wait')
+  await sign(site, 'rollout', 'start', '--image', image, '--no-wait')
   return `image ${site.version}`
 }
 
@@ -184,7 +188,14 @@ async function recover(site: Site, said: Said): Promise<string> {
     (now) => now.get(survivor)?.members.alive === said.size - lost.length,
   )
   const names = lost.map((host) => said.get(host)!.assignment!.name).join(',')
-  await succeed(site, survivor, ['recover', '--lost', names, '--yes', '--key', operatorKeyOf(lab.state)])
+  await succeed(site, survivor, [
+    'recover',
+    '--lost',
+    names,
+    '--yes',
+    '--operator-key',
+    operatorKeyOf(lab.state),
+  ])
   site.etcdId = undefined
   await Promise.all(lost.map((host) => lab.start(host)))
   return `${survivor} without ${lost.join(', ')}`
@@ -214,7 +225,7 @@ async function admit(site: Site): Promise<string> {
   const host = await install(site, withTokenAlone(site.file))
   site.outside.set(host, { why: 'not admitted', token: site.token })
   await settled(site)
-  await sign(site, 'admit', `${await shownFingerprint(site.lab, host)}`)
+  await sign(site, 'node', 'admit', `${await shownFingerprint(site.lab, host)}`)
   site.outside.delete(host)
   site.members.set(host, undefined)
   return host
@@ -223,14 +234,14 @@ async function admit(site: Site): Promise<string> {
 async function ban(site: Site, said: Said): Promise<string> {
   const host = dispensable(site, said)
   dropMember(site, host, 'banned')
-  await sign(site, 'ban', said.get(host)!.assignment!.name)
+  await sign(site, 'node', 'ban', said.get(host)!.assignment!.name)
   await keepOutside(site, host, 'banned')
   return roleOf(said, host)
 }
 
 async function leave(site: Site, said: Said): Promise<string> {
   const host = dispensable(site, said)
-  await succeed(site, host, ['leave'])
+  await succeed(site, host, ['node', 'leave'])
   dropMember(site, host, 'left')
   await keepOutside(site, host, 'left')
   return roleOf(said, host)
@@ -241,7 +252,13 @@ async function remove(site: Site, said: Said): Promise<string> {
   const host = dispensable(site, said)
   await site.lab.cutPower(host)
   dropMember(site, host, 'removed')
-  const words = ['remove', said.get(host)!.assignment!.name, '--key', operatorKeyOf(site.lab.state)]
+  const words = [
+    'node',
+    'remove',
+    said.get(host)!.assignment!.name,
+    '--operator-key',
+    operatorKeyOf(site.lab.state),
+  ]
   const on = pick(site, site.members.keys())
   let refusal = ''
   await eventually(

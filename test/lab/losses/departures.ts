@@ -119,7 +119,7 @@ export function playDepartures(scenario: Scenario): void {
       () => `the order is refused: ${answer}`,
       180,
       async () => {
-        const order = ['muster', 'remove', nameOf(said, host), '--key', keyOf(lab)]
+        const order = ['muster', 'node', 'remove', nameOf(said, host), '--operator-key', keyOf(lab)]
         const { code, stderr } = await lab.exec(server, order)
         answer = stderr
         return code === 0 ? true : undefined
@@ -145,12 +145,12 @@ function keyOf(lab: Lab): string {
 
 async function setSpec(lab: Lab, ...settings: readonly string[]): Promise<void> {
   const [server = ''] = hostsOf(await statuses(lab), 'control-plane')
-  expectDone(await lab.exec(server, ['muster', 'spec', 'set', ...settings, '--key', keyOf(lab)]))
+  expectDone(await lab.exec(server, ['muster', 'spec', 'set', ...settings, '--operator-key', keyOf(lab)]))
 }
 
 /** Takes a machine out, which waits for its pods and for a plan without it. */
 function leave(lab: Lab, host: string, ...flags: readonly string[]): Promise<Finished> {
-  return lab.exec(host, ['muster', 'leave', ...flags], '', { timeoutMs: 200_000 * timeFactor })
+  return lab.exec(host, ['muster', 'node', 'leave', ...flags], '', { timeoutMs: 200_000 * timeFactor })
 }
 
 function expectDone({ code, stdout, stderr }: Finished): void {

@@ -87,7 +87,7 @@ async function connectLaptop(lab: Lab): Promise<void> {
   const flags = [
     '--config',
     join(lab.hosts[0]!.root, 'etc/muster/config.yaml'),
-    '--key',
+    '--operator-key',
     operatorKeyOf(lab.state),
   ]
   const directory = `MUSTER_CONNECT_DIRECTORY=${join(lab.state.directory, 'connect')}`

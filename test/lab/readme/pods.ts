@@ -196,7 +196,9 @@ export function doubleWithPods(): void {
     const backup = join(lab.state.directory, 'site.age')
     await soon(() => muster('backup', backup, '--force')).toMatchObject({ code: 0 })
     await kubectl('delete service shop')
-    expect(await muster('restore', backup, '--yes', '--key', operatorKeyOf(lab.state))).toMatchObject({
+    expect(
+      await muster('restore', backup, '--yes', '--operator-key', operatorKeyOf(lab.state)),
+    ).toMatchObject({
       code: 0,
     })
     await soon(() => kubectl('get services')).toContain('shop')

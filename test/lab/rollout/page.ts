@@ -17,9 +17,7 @@ import { settled } from '../support/disasters.ts'
 const commands = commandsOfPage(
   'docs/guides/without-a-folder.md',
   'Roll out an image from outside the folder',
-).filter(
-  (words) => (words[0] === 'upgrade' || words[0] === 'rollout') && !/--source|oci:/.test(words.join(' ')),
-)
+).filter((words) => words[0] === 'rollout' && !/--source|oci:/.test(words.join(' ')))
 
 /** Somebody who runs the manual's commands, in their order, brings three servers to the image 0.3.0. */
 export async function upgradeByManual(lab: Lab): Promise<void> {

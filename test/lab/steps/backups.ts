@@ -63,7 +63,7 @@ export async function checkBackups(lab: Lab, server: string, worker: string): Pr
   expect((await kube(lab, 'POST', '/api/v1/namespaces/default/pods', pod)).status).toBe(201)
   expect(await muster(lab, worker, 'backup', fileAt('site.age'))).toContain('Saved backup')
   expect(statSync(fileAt('site.age')).mode & 0o777).toBe(0o600)
-  expect(await muster(lab, worker, 'backup', 'verify', fileAt('site.age'), '--key', key)).toContain(
+  expect(await muster(lab, worker, 'backup', 'verify', fileAt('site.age'), '--operator-key', key)).toContain(
     'is a valid backup',
   )
   const snapshot = await snapshotOf(fileAt('site.age'), key)

@@ -32,7 +32,7 @@ export async function checkChannel(lab: Lab, images: string): Promise<void> {
 
   await push(first)
   await rolloutUntil(lab, 'level 3', 60, ({ level }) => level >= 3)
-  const followed = await upgraded(lab, 'h2', '--site', channel, '--follow', '--poll-interval', '5s')
+  const followed = await upgraded(lab, 'h2', 'start', '--image', channel, '--follow', '--poll-interval', '5s')
   expect(followed).toContain(`Following ${channel}.`)
   const poller = (await polled('The channel has image 1.')).poller!.name
   const before = requestsOfNodes().length
@@ -71,7 +71,7 @@ export async function checkChannel(lab: Lab, images: string): Promise<void> {
   expect(startsOf(lab)).toEqual(starts)
 
   // Without a channel, the node that gets the command pulls the image for all.
-  await upgraded(lab, 'h2', '--site', channel, '--no-wait')
+  await upgraded(lab, 'h2', 'start', '--image', channel, '--no-wait')
   await reaches('3', 'done')
   expect([
     ...new Set(

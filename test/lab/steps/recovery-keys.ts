@@ -73,7 +73,7 @@ export async function checkRecoveryKeys(lab: Lab, server: string, worker: string
   await lab.cutPower(worker)
   await lab.restart(server)
   await until(lab, 'the server is back', 60, (all) => all.has(server))
-  const words = ['muster', 'recovery-key', worker, '--key', operatorKeyOf(lab.state)]
+  const words = ['muster', 'recovery-key', worker, '--operator-key', operatorKeyOf(lab.state)]
   expect(await lab.exec(server, words)).toMatchObject({ code: 0, stdout: `${recoveryKey}\n` })
   await expect(client.recoveryKey({ node: server })).rejects.toThrow('may not be encrypted')
   // What the locked machine shows.

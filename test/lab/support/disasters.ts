@@ -28,7 +28,7 @@ export function muster(lab: Lab, host: string, words: readonly string[]): Promis
 
 /** Runs a command that has to succeed, and confirms if it asks. Prints how long the API was down for. */
 export async function succeeds(lab: Lab, host: string, words: readonly string[] = []): Promise<Finished> {
-  const asks = words[0] !== 'backup' && words.some((word) => word === '--key' || word === '--operator-key')
+  const asks = words[0] !== 'backup' && words.includes('--operator-key')
   const startedAt = performance.now()
   const finished = await muster(lab, host, asks ? [...words, '--yes'] : words)
   expect(

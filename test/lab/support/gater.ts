@@ -33,7 +33,7 @@ export async function order(
   words: readonly string[],
   key: string = operatorKeyOf(lab.state),
 ): Promise<string> {
-  const { code, stdout, stderr } = await lab.exec(host, ['muster', ...words, '--key', key])
+  const { code, stdout, stderr } = await lab.exec(host, ['muster', ...words, '--operator-key', key])
   expect(code, `muster ${words.join(' ')}: ${stdout}${stderr}`).toBe(0)
   return stdout
 }
@@ -47,7 +47,7 @@ export function configure(lab: Lab, host: string, cloudConfig: string): void {
 /** The fingerprint that a machine shows to whoever looks at its status; undefined: it does not wait to be let in. */
 export async function shownFingerprint(lab: Lab, host: string): Promise<string | undefined> {
   const { stdout } = await lab.exec(host, ['muster', 'status'])
-  return /muster admit ([0-9a-f]{4}(?:-[0-9a-f]{4}){3}) --key/.exec(stdout)?.[1]
+  return /muster node admit ([0-9a-f]{4}(?:-[0-9a-f]{4}){3}) --operator-key/.exec(stdout)?.[1]
 }
 
 /** The host whose ballot decided the newest plan: it leads. */

@@ -20,16 +20,16 @@ export function imageIn(
   return path
 }
 
-/** Gives an order about a roll-out on a host, with the operator's key, and waits until the command ends. */
+/** Runs `muster rollout` on a host, with the operator's key, and waits until the command ends. */
 export function upgrade(lab: Lab, host: string, ...words: readonly string[]): Promise<Finished> {
-  const command = ['muster', 'upgrade', ...words, '--key', operatorKeyOf(lab.state)]
+  const command = ['muster', 'rollout', ...words, '--operator-key', operatorKeyOf(lab.state)]
   return lab.exec(host, command, '', { timeoutMs: 300_000 * timeFactor })
 }
 
 /** The same, for an order that must succeed. */
 export async function upgraded(lab: Lab, host: string, ...words: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await upgrade(lab, host, ...words)
-  expect(code, `muster upgrade ${words.join(' ')}: ${stdout}${stderr}`).toBe(0)
+  expect(code, `muster rollout ${words.join(' ')}: ${stdout}${stderr}`).toBe(0)
   return `${stdout}${stderr}`
 }
 

@@ -78,7 +78,7 @@ export function connectByOperatorKey(): void {
       'laptop',
       '--config',
       file('site.yaml'),
-      '--key',
+      '--operator-key',
       file('first.key'),
       '--timeout',
       '1h',
@@ -102,7 +102,15 @@ export function connectByOperatorKey(): void {
     const login = `IdentityFile ${file('login')}\nStrictHostKeyChecking accept-new\nUserKnownHostsFile ${file('known_hosts')}\n`
     appendFileSync(file('ssh_config'), `Host *\n${login}`)
     // A command about the machine itself runs there, by ssh.
-    const slots = await laptop.run('env', inRun, 'muster', '--host', 'admin@h1.muster.internal', 'slots')
+    const slots = await laptop.run(
+      'env',
+      inRun,
+      'muster',
+      '--host',
+      'admin@h1.muster.internal',
+      'machine',
+      'slots',
+    )
     expect(slots.stderr).not.toContain('ERR_SSH')
     expect(slots.stdout + slots.stderr).toMatch(/image/)
     appendFileSync(file('ssh_config'), `Include ${file('run/ssh_config')}\n`)
@@ -125,7 +133,7 @@ export function connectByOperatorKey(): void {
       'operator',
       'add',
       file('second.key'),
-      '--key',
+      '--operator-key',
       file('first.key'),
     )
     await order(lab, 'h2', ['operator', 'remove', operatorKey.publicKey.slice(0, 12)], file('second.key'))
@@ -145,7 +153,7 @@ export function connectByOperatorKey(): void {
     const flags = [
       '--token-file',
       file('token'),
-      '--key',
+      '--operator-key',
       file('second.key'),
       '--peer',
       lab.locate('h2').publicAddress,

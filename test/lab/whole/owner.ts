@@ -49,7 +49,7 @@ export class Owner {
   async buildBase(version: string, more = ''): Promise<void> {
     const airgap = realK3s === undefined ? [] : globSync(join(dirname(realK3s), 'images/*'))
     const flags = [
-      `--as-base --firmware none --key publisher.key --k3s ${realK3s ?? 'none'}`,
+      `--as-base --firmware none --signing-key publisher.key --k3s ${realK3s ?? 'none'}`,
       ...airgap.map((archive) => `--airgap ${archive}`),
       process.env['MUSTER_TEST_IMAGE_FLAGS'] ?? '',
     ].join(' ')
