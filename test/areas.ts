@@ -183,7 +183,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   rollouts: {
     paths: [
-      feature('releases'),
+      feature('rollouts'),
       'src/core/*/{reboot,rollout,schedule}*.ts',
       'src/os/{releases,site-config}/**',
       'src/{cli,client}/rollout/**',

@@ -13,7 +13,7 @@ import { netbootFeature } from './features/netboot/index.ts'
 import { nodeStatusFeature } from './features/node-status/index.ts'
 import { nodesFeature } from './features/nodes/index.ts'
 import { podsFeature } from './features/pods/index.ts'
-import { releasesFeature } from './features/releases/index.ts'
+import { rolloutsFeature } from './features/rollouts/index.ts'
 import { rolloutObjectFeature } from './features/rollout-object/index.ts'
 import { RolloutWatch } from './features/rollout-object/watch.ts'
 import { servicesFeature } from './features/services/index.ts'
@@ -58,7 +58,7 @@ export async function createFeatures(context: Context): Promise<Features> {
   const nodes = nodesFeature(context, volumes, board)
   const pods = podsFeature(context, nodes)
   const holds = await RolloutWatch.open(context)
-  const releases = await releasesFeature(context, {
+  const rollouts = await rolloutsFeature(context, {
     holds,
     backups: backups.service,
     node: nodes.own,
@@ -68,8 +68,8 @@ export async function createFeatures(context: Context): Promise<Features> {
   const isServing = (): boolean => nodes.reconciler.isServing
   const apps = appsFeature(context, {
     isServing,
-    intake: releases.intake,
-    stageImage: (image, work) => releases.system.receive(image, work),
+    intake: rollouts.intake,
+    stageImage: (image, work) => rollouts.system.receive(image, work),
     backUpEtcd: (signal) => backups.service.take(() => undefined, signal),
     backUpVolumes: volumes.backUpNamespace,
     board,
@@ -95,7 +95,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     nodes,
     pods,
     services,
-    releases,
+    rollouts,
     apps,
     config.k3s.enabled &&
       config.isWitness === true &&
@@ -107,7 +107,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     { routes: { 'GET /v1/operations': () => board.list() } },
     nodeStatusFeature(context, events, isServing),
     config.k3s.enabled &&
-      rolloutObjectFeature(context, { watch: holds, events, isServing, system: releases.system }),
+      rolloutObjectFeature(context, { watch: holds, events, isServing, system: rollouts.system }),
     site,
     await alertsFeature(context, site.observer, hasNoApi ? async () => [] : apps.health),
     // A witness has no Kubernetes API at which to check the applications.
@@ -127,5 +127,5 @@ export async function createFeatures(context: Context): Promise<Features> {
       (await import('./features/metrics/index.ts')).metricsFeature(context, clock, events, volumes),
   ])
   context.chunks.serve(chunkReaderOf(features.all))
-  return { ...features, backups: backups.service, system: releases.system }
+  return { ...features, backups: backups.service, system: rollouts.system }
 }

@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { delimiter, dirname, join } from 'node:path'
 import { buffer, text } from 'node:stream/consumers'
 import { newNetwork } from '../../src/client/operator.ts'
-import { Intake } from '../../src/agent/features/releases/intake.ts'
+import { Intake } from '../../src/agent/features/rollouts/intake.ts'
 import type {
   SignedRequestBody,
   RolloutItem,

@@ -19,7 +19,7 @@ import type { SignedStatement } from '../../core/model/statement.ts'
 import { releaseCodec, signedStatementCodec } from '../../core/model/wire.ts'
 import { usage } from '../../errors/index.ts'
 import { readBody } from '../../system/http.ts'
-import { damagedChunk } from '../features/releases/intake.ts'
+import { damagedChunk } from '../features/rollouts/intake.ts'
 
 /** The largest JSON request has a join ticket for each node of the largest site. */
 const bodyBytesMax = 1_024 * 1_024

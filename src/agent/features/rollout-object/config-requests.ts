@@ -12,7 +12,7 @@ import { decodeSigned } from '../../api/read-request.ts'
 import { acceptedOrThrow } from '../../api/respond.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import type { EventsFeature } from '../events/index.ts'
-import type { ReleaseController } from '../releases/release-controller.ts'
+import type { ReleaseController } from '../rollouts/release-controller.ts'
 import type { Finding } from './choice.ts'
 
 export interface ConfigRequestsInit extends Uses<

@@ -1,6 +1,6 @@
 // Proves what the node that polls a channel offers, and when it downloads for the others.
 import { describe, expect, it } from 'vitest'
-import { ChannelPoller } from '../../../src/agent/features/releases/channel-poller.ts'
+import { ChannelPoller } from '../../../src/agent/features/rollouts/channel-poller.ts'
 import type { RolloutItem, RolloutResource } from '../../../src/api/resources.ts'
 import type { PublishedImage } from '../../../src/components/registry.ts'
 import type { ChannelReport } from '../../../src/core/input.ts'

@@ -1,6 +1,6 @@
 // Proves how the image of another architecture gets from the node where it enters a site to the nodes that run it.
 import { expect, it } from 'vitest'
-import { ReleaseController } from '../../../src/agent/features/releases/release-controller.ts'
+import { ReleaseController } from '../../../src/agent/features/rollouts/release-controller.ts'
 import { imageSetId } from '../../../src/system/image-set-id.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
 import { image, intent } from './rig.ts'

@@ -23,7 +23,7 @@ import { ReleaseController, type ReleaseControllerInit } from './release-control
 type Paths = 'rollout' | 'releases' | 'site-config' | 'image-keys' | 'registry-image'
 
 /** This node's part in rollouts: it receives releases, follows the site's channel, and reboots when it has the lease. */
-export async function releasesFeature(
+export async function rolloutsFeature(
   context: Context,
   others: Pick<ReleaseControllerInit, 'node' | 'pods' | 'board'> & {
     readonly backups: BackupController

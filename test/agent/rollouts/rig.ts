@@ -1,5 +1,5 @@
 import type { DrainProgress } from '../../../src/agent/features/nodes/own-node.ts'
-import { ReleaseController } from '../../../src/agent/features/releases/release-controller.ts'
+import { ReleaseController } from '../../../src/agent/features/rollouts/release-controller.ts'
 import type { Runtime } from '../../../src/agent/runtime/runtime.ts'
 import type { OperationItem } from '../../../src/api/site-resources.ts'
 import type { Release, SystemIntent, SystemReport } from '../../../src/core/model/rollout.ts'
