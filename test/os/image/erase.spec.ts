@@ -100,26 +100,38 @@ it('says so when a part of the disk cannot be overwritten', () => {
   expect(said).toContain('<5>muster: vda1 could not be fully overwritten')
 })
 
+/** Runs `erase` of the initrd, with stubs for what needs a kernel, and returns its lines. It must not complain. */
+function eraseAtBoot(stubs: string, dataDisks: readonly string[] = []): readonly string[] {
+  mkdirSync(join(top, 'config'), { recursive: true })
+  writeFileSync(join(top, 'config/reset.json'), JSON.stringify({ level: 'erase', dataDisks }))
+  const functions = scriptOf('init.sh').match(/^erase(_data_disks)?\(\) \{\n[^]*?^\}$/gm) ?? []
+  const usual = `umount() { :; }; dmsetup() { :; }; sync() { :; }; tell() { echo "$*"; }; warn() { echo "$*"; }
+sleep() { [ "$1" = 10 ] || exit 0; }; poweroff() { echo off; exit; }; within_time() { dataDisk=vdb; }`
+  const script = [usual, `top=${top} disk=vda`, stubs, ...functions, 'erase'].join('\n')
+  const { status, stdout, stderr } = spawnSync('sh', ['-c', script], { encoding: 'utf8' })
+  expect([status, stderr]).toEqual([0, ''])
+  return stdout.trim().split('\n')
+}
+
+const dataDisk = '0b5e7c1a-3f2d-4e6b-9a8c-1d2e3f4a5b6c'
+
 it.each([
-  [0, ['is erased', 'off']],
-  [1, ['could not be fully erased']],
-])('switches the machine off only when all went well: %i', (code, words) => {
-  const run = /^erase\(\) \{\n[^]*?^\}$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
-  const stubs = `umount() { :; }; sh() { return ${code}; }; tell() { echo "$*"; }; warn() { echo "$*"; }
-sleep() { [ "$1" = 10 ] || exit 0; }; poweroff() { echo off; exit; }`
-  const said = execFileSync('sh', ['-c', `${stubs}\ndisk=vda\n${run}\nerase`], { encoding: 'utf8' })
-  expect(said.trim().split('\n')).toEqual(words.map((word) => expect.stringContaining(word)))
+  ['none', '/dev/vda is erased; powering off\noff', false],
+  ['vda', '/dev/vda could not be fully erased', false],
+  ['vdb', `the data disk with the UUID ${dataDisk} could not be fully erased`, true],
+])('erases data disks first, and powers off only if none fails: %s', (failing, verdict, isStillRequested) => {
+  const [first, second, ...rest] = eraseAtBoot(`sh() { echo "$2"; [ "$2" != ${failing} ]; }`, [dataDisk])
+  expect([first, second]).toEqual(['vdb', 'vda'])
+  expect(rest.join('\n').split(': destroy it')[0]).toBe(verdict)
+  expect(readFileSync(join(top, 'config/reset.json'), 'utf8').includes(dataDisk)).toBe(isStillRequested)
 })
 
 it('overwrites all of an encrypted disk that held other data before', () => {
-  const run = /^erase\(\) \{\n[^]*?^\}$/m.exec(scriptOf('init.sh'))?.[0] ?? ''
-  const stubs = 'umount() { :; }; dmsetup() { :; }; sh() { echo "keys only: $3"; exit; }'
-  const erased = (): string =>
-    execFileSync('sh', ['-c', `${stubs}\ntop=${top} encrypted=1\n${run}\nerase`], { encoding: 'utf8' })
-  expect(erased()).toBe('keys only: 1\n')
+  const erased = (): readonly string[] => eraseAtBoot('encrypted=1; sh() { echo "keys only: [$3]"; exit; }')
+  expect(erased()).toEqual(['keys only: [1]'])
   mkdirSync(join(top, 'config', keyPaths.directory), { recursive: true })
   writeFileSync(join(top, 'config', keyPaths.wasUsed), '')
-  expect(erased()).toBe('keys only: \n')
+  expect(erased()).toEqual(['keys only: []'])
 })
 
 /** What the initrd does with the disk in each mode. */
