@@ -7,7 +7,6 @@ import { describe, expect } from 'vitest'
 import type { Lab } from '../../src/lab/lab.ts'
 import { clustersOf, realK3s, type Said, until } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { labConfig } from './support/config.ts'
 import { oneEtcd } from './support/etcd.ts'
 import { apiAnswers, eventually, hostsOf, isReady, kube, nodesReady } from './support/kubernetes.ts'
 import { oneLab } from './support/scenarios.ts'
@@ -22,8 +21,8 @@ const timers =
     : `init_timeout: ${180 * timeFactor}s, boot_grace: 30s, dead_after: 60s, promote_after: 15s`
 
 describe('a control plane that loses servers', () => {
-  const config = labConfig('{expect: 5}', `  timers: {${timers}}\n`)
-  const scenario = oneLab({ name: 'losses', nodes: 5, config })
+  const moreConfig = `  timers: {${timers}}\n`
+  const scenario = oneLab({ name: 'losses', nodes: 5, moreConfig })
   let witness: Witness
   let etcd = ''
 

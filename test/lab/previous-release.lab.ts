@@ -1,6 +1,6 @@
 // Proves with the real agent and command line of the previous release that its site is upgraded node by node, that its
 // backup is restored, and that its command line still operates the upgraded site. An exhaustive run adds the real OS with
-// an application, and a site that is older still.
+// an application, and sites that are older still.
 import { describe, expect, it } from 'vitest'
 import { callRoute } from '../../src/api/call.ts'
 import { levelMax } from '../../src/core/model/level.ts'
@@ -16,6 +16,7 @@ import { isExhaustive } from '../support/sample.ts'
 import { eitherRelease, install } from './previous-release/installed.ts'
 import { upgradeOlderSite } from './previous-release/older-site.ts'
 import { upgradeRealOs } from './previous-release/real-os.ts'
+import { refuseTooOldSite } from './previous-release/too-old.ts'
 
 const [all, staying] = [
   ['h1', 'h2', 'h3'],
@@ -99,6 +100,7 @@ it.skipIf(isSkipped)(
 
 if (isExhaustive) {
   it('a site of 0.2.0 comes through the previous release, and keeps its traits', upgradeOlderSite)
+  it('a site of 0.4.0 that is offered this code stays as it is, and says what comes first', refuseTooOldSite)
   describe(`a shop with the OS of ${previousRelease}`, upgradeRealOs)
 }
 
