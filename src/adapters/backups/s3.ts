@@ -32,6 +32,9 @@ interface S3Read extends Omit<S3Object, 'bytes'> {
   readonly pool?: S3Pool
 }
 
+/** The removal of a failed upload's parts also holds up the end of the agent. */
+const removalMsMax = 3_000
+
 /** Uploads an object, in parts if it is large. The server checks their digests. Errors never contain a credential. */
 export async function putObject(target: S3Target, upload: S3Upload): Promise<void> {
   const { bytes, name, signal, environment } = upload
@@ -39,8 +42,8 @@ export async function putObject(target: S3Target, upload: S3Upload): Promise<voi
   using pool = new S3Pool()
   const client = pool.clientFor(target, environment)
   const object = { Bucket: bucketOf(target), Key: keyOf(target, name) }
-  await using file = 'path' in upload ? createReadStream(upload.path) : undefined
-  const params = { ...object, ContentLength: bytes, Body: 'path' in upload ? file! : upload.content }
+  const body = 'path' in upload ? createReadStream(upload.path) : upload.content
+  const params = { ...object, ContentLength: bytes, Body: body }
   // Each part that is under way is in memory.
   const transfer = new Upload({ client, params, queueSize: 1, leavePartsOnError: true })
   using _ = addAbortListener(signal, () => void transfer.abort())
@@ -53,10 +56,10 @@ export async function putObject(target: S3Target, upload: S3Upload): Promise<voi
       await client.send(removal, { abortSignal: AbortSignal.timeout(removalMsMax) }).catch(() => undefined)
     }
     throw failureOf(target, error)
+  } finally {
+    if ('destroy' in body) body.destroy()
   }
 }
-
-const removalMsMax = 3_000
 
 export async function* getObject(target: S3Target, read: S3Read, range?: string): AsyncGenerator<Uint8Array> {
   using own = new S3Pool()

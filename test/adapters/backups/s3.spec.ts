@@ -85,6 +85,10 @@ it("uploads a file with a valid signature, whatever is set for AWS's tools", asy
   expect(objects.get('/b1/sites/köln (1)/one.age')?.equals(content)).toBe(true)
 })
 
+it('says that a file is missing', async () => {
+  await expect(putObject(target, { ...upload, path: join(directory, 'none') })).rejects.toThrow('ENOENT')
+})
+
 it('reports a refusal without the access key', async () => {
   await expect(putObject({ ...target, secretAccessKey: 'wrong' }, upload)).rejects.toThrow(
     /responded with 403 SignatureDoesNotMatch$/,
