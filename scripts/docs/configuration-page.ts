@@ -25,7 +25,8 @@ muster:
   run, with file, line, column and a suggested spelling. \`muster config validate\` checks files without applying them.
 * **A key without a value** is ignored with a warning. It is an error where the default is dangerous: the Wi-Fi password,
   disks, encryption, access, file modes and the conditions of a step. Quote values that contain \`#\`, \`&\`, \`!\` or \`*\`.
-* **Files are in UTF-8,** or in UTF-16 with a byte-order mark. Windows line endings work, and so do tokens and keys that
+* **Files are in UTF-8,** or in UTF-16 with a byte-order mark. In a file with another encoding, a character that
+  cannot be read is a warning in a comment, and an error in a value. Windows line endings work, and so do tokens and keys that
   picked up quotes, line breaks or invisible characters in an email or a chat.
 * **Exposed secrets cause warnings:** a token or password in a file that other users can read, password logins over SSH,
   keys and files fetched over plain HTTP, and an operator key, which should never be on a node.
