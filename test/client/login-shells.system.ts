@@ -1,7 +1,7 @@
 // Proves that each word of a remote command arrives as it was typed, whichever login shell sshd hands the command to.
 import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
-import { rootCommand } from '../../src/client/ssh/scripts.ts'
+import { shellCommand } from '../../src/client/ssh/scripts.ts'
 import { shellWord } from '../../src/client/ssh/shell-word.ts'
 
 const words = [
@@ -28,9 +28,9 @@ describe.each(['sh', 'bash', 'zsh', 'fish', 'tcsh'])('%s (skipped where it is no
   const printed = (command: string): readonly string[] =>
     spawnSync(shell, ['-c', command], { encoding: 'utf8' }).stdout.split('|').slice(0, -1)
 
-  it.skipIf(isMissing || process.getuid?.() !== 0)('passes a script and its words on (needs root)', () => {
+  it.skipIf(isMissing)('passes a script and its words on', () => {
     const all = [...words, 'é→', 'a\nb\n', '\t']
-    expect(printed(rootCommand('true\nprintf "%s|" "$@"', all))).toEqual(all)
+    expect(printed(shellCommand('true\nprintf "%s|" "$@"', all))).toEqual(all)
   })
 
   it.skipIf(isMissing)('reads a quoted word', () => {

@@ -48,7 +48,7 @@ export interface Hello {
   /** Random for each start of an agent, hexadecimal. Distinguishes a peer that restarted from one that dials twice. */
   readonly session: string
   readonly nonce: Uint8Array
-  /** Any further bytes. The proof covers them, and muster 0.2.0 ignores them. */
+  /** Any further bytes. The proof covers them. */
   readonly extension?: Uint8Array | undefined
 }
 

@@ -9,7 +9,7 @@ import { isPrivate, isRoutable, multiaddrHost } from '../../core/overlay/path.ts
 import type { LinkPath } from '../../core/ports.ts'
 import { isCircuit, portOf } from './endpoints.ts'
 
-/** The extension of a hello. muster 0.2.0 sends none, and ignores it. */
+/** The extension of a hello. */
 export interface AddressReport {
   /** The sender's own addresses, as `address/prefix`. */
   readonly networks: readonly string[]

@@ -109,7 +109,7 @@ export interface LinkInit {
   readonly isUntranslated?: boolean
   /** On a relayed path: the id of the member, or the name of the relay. */
   readonly relay: string | undefined
-  /** What the peer said of addresses; undefined if it runs muster 0.2.0. */
+  /** What the peer said of addresses; undefined if its hello had no readable report. */
   readonly report: AddressReport | undefined
   readonly connection: Connection
   readonly stream: Stream

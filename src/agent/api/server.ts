@@ -68,7 +68,7 @@ export class ApiServer {
     const url = new URL(incoming.url ?? '/', 'http://agent')
     const name = `${incoming.method} ${url.pathname}`
     const route = name.replace(/^(POST \/v1\/releases\/)[0-9a-f]{64}$/, '$1{piece}')
-    // Clients recognise a route that an older agent does not have by this code.
+    // Clients recognise a route that this agent does not have by this code.
     if (!this.#isRoute(route)) throw usage(`the agent has no route ${name}`)
     const body = await this.#handle(route, await readRequest(route, incoming, url), response)
     if (body !== undefined) send(response, response.statusCode, body)

@@ -36,7 +36,6 @@ server.emit("connection", Duplex.from({ readable: process.stdin, writable: proce
 
 const joinSocket = embeddedText(new URL('relay.sh', import.meta.url))
 const runMuster = embeddedText(new URL('run-muster.sh', import.meta.url))
-const asRoot = embeddedText(new URL('as-root.sh', import.meta.url))
 const endWithStdin = embeddedText(new URL('end-with-stdin.sh', import.meta.url))
 
 /** Command line that joins stdin and stdout to the agent; `socket` is empty for the usual one there. */
@@ -49,17 +48,12 @@ export function musterCommand(words: readonly string[], hasTerminal: boolean): s
   return shellCommand(runMuster, [...(hasTerminal ? ['sudo', ''] : ['sudo -n', endWithStdin]), ...words])
 }
 
-/** Command line that runs a script as root, without asking for a password. */
-export function rootCommand(script: string, words: readonly string[]): string {
-  return shellCommand(asRoot, words, script)
-}
-
 /**
  * sshd hands the command line to the login shell, which may be fish or tcsh, and no quoting of a line break suits them
  * all. So the login shell only passes one line of ASCII on to `sh`, which decodes it.
  */
-function shellCommand(script: string, words: readonly string[], name = 'sh'): string {
-  const line = ['exec', 'sh', '-c', script, name, ...words].map((word) => shellWord(word)).join(' ')
+export function shellCommand(script: string, words: readonly string[]): string {
+  const line = ['exec', 'sh', '-c', script, 'sh', ...words].map((word) => shellWord(word)).join(' ')
   const escaped = line.replaceAll(/[^ -~]+|[\\'!]/g, (text) =>
     [...Buffer.from(text)].map((byte) => `\\0${byte.toString(8).padStart(3, '0')}`).join(''),
   )

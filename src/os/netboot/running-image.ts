@@ -4,13 +4,11 @@ import { join } from 'node:path'
 import { MusterError } from '../../errors/index.ts'
 import { closing } from '../../system/disposable.ts'
 import { entriesOf, inspectMachine } from '../install/inspect.ts'
-import type { SignedManifest } from '../install/kept-manifests.ts'
 import { readManifests } from '../install/kept-manifests.ts'
 import { openInstalled } from '../install/machine-facts.ts'
-import { configPaths, imageFiles, netbootFile, systemPaths } from '../model/layout.ts'
+import { imageFiles, netbootFile, systemPaths } from '../model/layout.ts'
 import { parseManifest } from '../model/manifest.ts'
 import type { InstallerComponents } from '../ports.ts'
-import { KeptChunks } from '../releases/kept-chunks.ts'
 import { createInstaller } from '../wiring/installer.ts'
 import type { BootFile, BootImage } from './boot-image.ts'
 import { rebuildEntry } from './entry-recipes.ts'
@@ -28,12 +26,11 @@ export async function runningImage(
       'the image of this node has not passed its health check',
       'Wait until `muster machine slots` shows it as good.',
     )
-  const kept = machine.manifests && (await readManifests(machine.manifests)).get(imageId)
-  const signed = kept ?? (await manifestOfRollout(root, imageId))
+  const signed = machine.manifests && (await readManifests(machine.manifests)).get(imageId)
   const parsed = signed && parseManifest(signed.bytes)
   if (signed === undefined || !parsed?.ok)
     throw cannot(
-      'an older muster has installed the image of this node, and has not kept its signature',
+      'this node has not kept the signature of its image',
       'Run `muster upgrade --source` with the same image on this node. That only stores the signature.',
     )
   const { manifest } = parsed
@@ -57,21 +54,6 @@ export async function runningImage(
     [imageFiles.root, { path: machine.disk.path, offset: places[place].offset, bytes }],
   ])
   return { manifest, installer: rebuilt(netbootFile), files }
-}
-
-/** muster 0.2.0 keeps a manifest only among the chunks of a rollout, where each of its two files is one chunk. */
-async function manifestOfRollout(root: string, imageId: string): Promise<SignedManifest | undefined> {
-  const kept = new KeptChunks(join(root, systemPaths.config, configPaths.releases))
-  for (const { files } of (await kept.lists()).values()) {
-    const read = async (name: string): Promise<Uint8Array | undefined> => {
-      const chunk = files.find((file) => file.name === name)?.chunks[0]
-      return chunk && kept.read(chunk.id)
-    }
-    const [bytes, signature] = [await read(imageFiles.manifest), await read(imageFiles.signature)]
-    const parsed = bytes && parseManifest(bytes)
-    if (bytes && signature && parsed?.ok && parsed.manifest.imageId === imageId) return { bytes, signature }
-  }
-  return undefined
 }
 
 function cannot(detail: string, remedy: string): MusterError {
