@@ -36,7 +36,7 @@ it('after a cut, neither side is told to remove or reset machines that live, and
   for (const many of [1, 2, 3, 4]) {
     for (const [index, id] of far.entries()) site.set(id, { liveness: index < many ? 'dead' : 'alive' })
     const told = tell(inputOf(site, many === 4 ? { connected: [] } : {}))
-    expect(told).not.toMatch(/muster (remove|reset)/)
+    expect(told).not.toMatch(/muster (node remove|machine reset)/)
     expect(told.split('\n')[0]).toMatch(
       many === 4 ? /check it first: cable/ : /check (the )?cables, switches and firewalls/,
     )
@@ -129,10 +129,10 @@ it.each<[string, (id: string, input: StatusInput) => Partial<StatusInput>]>([
     const site = running(3)
     for (const id of lost) site.set(id, { liveness: 'dead' })
     const input = inputOf(site)
-    expect(long(input)).toMatch(/muster (remove|recover)/)
+    expect(long(input)).toMatch(/muster (node remove|recover)/)
     const told = long({ ...input, ...heard(node(2), input) })
     expect(told).toContain(text)
-    expect(told).not.toMatch(/muster (remove|reset|recover)/)
+    expect(told).not.toMatch(/muster (node remove|machine reset|recover)/)
   }
 })
 
