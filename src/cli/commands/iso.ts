@@ -51,8 +51,8 @@ machines from its ISO only join. The ISO contains the token, so keep it private.
   flags: isoFlags,
   examples: [
     'muster iso',
-    'muster iso --base muster-0.5.0-amd64.base',
-    'muster iso --base oci:registry.example.com/base:0.5.0 --arch arm64',
+    'muster iso --base muster-0.6.0-amd64.base',
+    'muster iso --base oci:registry.example.com/base:0.6.0 --arch arm64',
     'muster iso --base none --with gpu-intel,iscsi --kernel-arguments intel_iommu=on',
     'muster iso --disk qcow2',
     'muster iso --app out/shop-2.4.0.app',

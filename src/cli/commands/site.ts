@@ -36,7 +36,7 @@ goes back to an older base. After an interruption, \`muster rollout start\` cont
     flags: { ...recipeFlags, ...signingFlags, ...startFlags, ...outputFlag, ...agentFlags },
     everyday: ['k3s', 'fresh'],
     examples: [
-      'muster site upgrade --base muster-0.5.1-amd64.base',
+      'muster site upgrade --base muster-0.6.1-amd64.base',
       'muster site upgrade --base none --fresh --k3s v1.36.3',
     ],
     run: async (invocation) =>
