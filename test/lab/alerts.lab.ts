@@ -155,7 +155,9 @@ describe('two servers and a witness, with Alertmanager and a directory for their
   })
 })
 
-describe('a fleet', promotions)
+describe('a fleet', () => {
+  promotions()
+})
 
 /** An alert is sent again if its sender dies before another node knows of the delivery. So this waits until h3 knows. */
 async function cutAfterSending(lab: Lab, host: string): Promise<void> {

@@ -24,7 +24,7 @@ const later = Object.fromEntries(Object.entries(steps).filter(([title]) => !left
 const replacement = 'replacement from the first ISO'
 
 // A second application comes as signed releases, and goes through the same steps.
-describe('three servers', () =>
+describe('three servers', () => {
   shopScenario('application', {
     'bootstrap, with an application on the ISO': installFromMedia,
     'app apply, and a broken release': (lab) => upgrade(lab).then(() => applyBroken(lab)),
@@ -32,6 +32,9 @@ describe('three servers', () =>
     ...later,
     [replacement]: (lab) => steps[replacement](lab).then(() => checkNewNode(lab)),
     'app rollback': rollBack,
-  }))
+  })
+})
 
-describe('an application on a small site', faultsOnSmallSite)
+describe('an application on a small site', () => {
+  faultsOnSmallSite()
+})

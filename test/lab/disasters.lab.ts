@@ -181,7 +181,9 @@ describe('a site of three servers', () => {
   })
 })
 
-describe('a server and a worker', twoMachines)
+describe('a server and a worker', () => {
+  twoMachines()
+})
 
 function whole(lab: Lab): Promise<Said> {
   return settled(lab, all, 3)

@@ -68,7 +68,9 @@ describe.skipIf(isSkipped)(`discovery without multicast${skipNote}`, () => {
   })
 })
 
-describe('a site without a full mesh', withoutFullMesh)
+describe('a site without a full mesh', () => {
+  withoutFullMesh()
+})
 
 interface Times {
   readonly firstPeerS: number

@@ -11,7 +11,7 @@ import { CleanRoot, provideCleanRoot } from '../support/clean-root.ts'
 import { imageToolsLacking } from '../support/image-tools.ts'
 import { skipNote } from '../support/skip-note.ts'
 import { version } from '../../src/version.ts'
-import { buildImagesWith } from './installation/builds.ts'
+import { checkImageBuilds } from './installation/builds.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 const lacking = process.getuid?.() === 0 ? imageToolsLacking : 'only root can make a Debian system'
@@ -162,5 +162,5 @@ apt-get purge --yes muster`)
 )
 
 it.skipIf(lacking !== '')(`the executable and the Debian package build images${skipNote(lacking)}`, () =>
-  buildImagesWith(output),
+  checkImageBuilds(output),
 )

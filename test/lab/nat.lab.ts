@@ -107,4 +107,6 @@ describe.skipIf(isSkipped)(`three places${skipNote}`, () => {
   })
 })
 
-describe.skipIf(isSkipped)(`the token alone${skipNote}`, tokenAlone)
+describe.skipIf(isSkipped)(`the token alone${skipNote}`, () => {
+  tokenAlone()
+})

@@ -5,7 +5,15 @@ import { networkIds } from './networks/network-id.ts'
 import { longOutage } from './networks/outage.ts'
 import { spanningTree } from './networks/spanning-tree.ts'
 
-describe('a cluster with both families', dualStack)
-describe('a switch with spanning tree', spanningTree)
-describe('a LAN with two clusters', networkIds)
-describe('a long outage', longOutage)
+describe('a cluster with both families', () => {
+  dualStack()
+})
+describe('a switch with spanning tree', () => {
+  spanningTree()
+})
+describe('a LAN with two clusters', () => {
+  networkIds()
+})
+describe('a long outage', () => {
+  longOutage()
+})

@@ -243,4 +243,4 @@ describe('the dashboard', () => {
   scenario('shows a loss and a partition, and admits a machine', checkDashboard)
 })
 
-it('the dashboard keeps a hundred nodes readable', checkLargeDashboard)
+it('the dashboard keeps a hundred nodes readable', () => checkLargeDashboard())

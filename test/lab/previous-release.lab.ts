@@ -14,9 +14,9 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 import { previousRelease, type Release, releasedProgram } from './support/release.ts'
 import { isExhaustive } from '../support/sample.ts'
 import { eitherRelease, install } from './previous-release/installed.ts'
-import { upgradeOlderSite } from './previous-release/older-site.ts'
+import { checkOlderSite } from './previous-release/older-site.ts'
 import { upgradeRealOs } from './previous-release/real-os.ts'
-import { refuseTooOldSite } from './previous-release/too-old.ts'
+import { checkTooOldSite } from './previous-release/too-old.ts'
 
 const [all, staying] = [
   ['h1', 'h2', 'h3'],
@@ -99,9 +99,12 @@ it.skipIf(isSkipped)(
 )
 
 if (isExhaustive) {
-  it('a site of 0.2.0 comes through the previous release, and keeps its traits', upgradeOlderSite)
-  it('a site of 0.4.0 that is offered this code stays as it is, and says what comes first', refuseTooOldSite)
-  describe(`a shop with the OS of ${previousRelease}`, upgradeRealOs)
+  it('a site of 0.2.0 comes through the previous release, and keeps its traits', () => checkOlderSite())
+  it('a site of 0.4.0 that is offered this code stays as it is, and says what comes first', () =>
+    checkTooOldSite())
+  describe(`a shop with the OS of ${previousRelease}`, () => {
+    upgradeRealOs()
+  })
 }
 
 /** Runs a command of the previous release that has to succeed, in the lab's directory. Returns what it printed. */

@@ -9,8 +9,8 @@ import { reapAfterThisProcess } from '../support/reaper.ts'
 import { isExhaustive } from '../support/sample.ts'
 import { realK3s } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
-import { doubleWithPods, runPodOfReadme } from './readme/pods.ts'
-import { formWithoutRoot } from './readme/rootless.ts'
+import { doubleWithPods, checkPodOfReadme } from './readme/pods.ts'
+import { checkWithoutRoot } from './readme/rootless.ts'
 import { settled } from './support/disasters.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 
@@ -43,7 +43,9 @@ it.skipIf(isSkipped)(
 )
 
 if (isExhaustive) {
-  it('three hosts of an ordinary user become one cluster', formWithoutRoot)
-  it('the commands of the README lead to a running pod', runPodOfReadme)
-  describe('a server and a worker with pods', doubleWithPods)
+  it('three hosts of an ordinary user become one cluster', () => checkWithoutRoot())
+  it('the commands of the README lead to a running pod', () => checkPodOfReadme())
+  describe('a server and a worker with pods', () => {
+    doubleWithPods()
+  })
 }

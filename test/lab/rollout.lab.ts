@@ -15,7 +15,7 @@ import { Observer } from './support/observer.ts'
 import { placePod, podsRun } from './support/pods.ts'
 import { imageIn, rolloutUntil, startsOf, upgrade, upgraded, versionOn } from './support/rollout.ts'
 import { changeConfiguration } from './rollout/configuration.ts'
-import { operateByLibrary } from './rollout/library.ts'
+import { checkLibrary } from './rollout/library.ts'
 import { upgradeByManual } from './rollout/page.ts'
 import { agentWithoutImage } from './rollout/without-image.ts'
 import { oneLab } from './support/scenarios.ts'
@@ -169,10 +169,12 @@ describe('a site whose operator follows the manual', () => {
   changeConfiguration(scenario)
 })
 
-describe('an agent without an image', agentWithoutImage)
+describe('an agent without an image', () => {
+  agentWithoutImage()
+})
 
 it.skipIf(isSkipped)(`the program of the reference operates a cluster${skipNote}`, () =>
-  operateByLibrary(join(images, 'library')),
+  checkLibrary(join(images, 'library')),
 )
 
 const budgets = '/apis/policy/v1/namespaces/default/poddisruptionbudgets'

@@ -187,5 +187,9 @@ describe('a site that grows', () => {
   })
 })
 
-describe('a second cluster from the first ISO', secondCluster)
-describe('a folder with a locked key', folderKeys)
+describe('a second cluster from the first ISO', () => {
+  secondCluster()
+})
+describe('a folder with a locked key', () => {
+  folderKeys()
+})

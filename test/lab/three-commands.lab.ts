@@ -81,4 +81,6 @@ describe('on one LAN', () => {
   })
 })
 
-describe('through a relay', throughRelay)
+describe('through a relay', () => {
+  throughRelay()
+})

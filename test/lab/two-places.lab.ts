@@ -134,4 +134,6 @@ describe('two places and a relay', () => {
   })
 })
 
-describe('muster connect', connectByOperatorKey)
+describe('muster connect', () => {
+  connectByOperatorKey()
+})

@@ -23,7 +23,7 @@ export const controlKind = { ping: 1, pong: 2, dialBack: 3, present: 4, gone: 5,
 
 /**
  * The extension of a client's hello. A visitor is not announced, and no circuit leads to it. An installer is announced
- * only to visitors; a relay before 0.4.0 takes it for one.
+ * only to visitors.
  */
 export type ClientRole = 'node' | 'visitor' | 'installer'
 

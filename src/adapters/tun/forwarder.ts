@@ -221,7 +221,7 @@ export class Forwarder {
     return Object.fromEntries(Object.entries(unattributed).filter(([, count]) => count > 0))
   }
 
-  /** Call this at once when the MTU changes: 0.2.0 takes a path for narrow if it has probed it with an outdated size. */
+  /** Call this when the MTU changes, so that peers probe their paths with the new size. */
   announceMtu(): void {
     for (const peer of this.#peers.values()) if (peer.way.path.heardAt !== undefined) this.#greet(peer, 0)
     this.#flush()

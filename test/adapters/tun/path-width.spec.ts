@@ -59,7 +59,6 @@ it.each([1_400, 1_272, 548])(
   },
 )
 
-// Until then, 0.2.0 probes with 1280 bytes, and counts the answers as lost probes.
 it('a peer learns the MTU as soon as the device has one', async () => {
   const [a, b] = await pair()
   const { configure } = b

@@ -16,7 +16,7 @@ import { version } from '../../../src/version.ts'
 const packages = ['etcd-client', 'etcd-server', 'openssl']
 
 /** @param built the directory with the Debian package and the executable */
-export async function buildImagesWith(built: string): Promise<void> {
+export async function checkImageBuilds(built: string): Promise<void> {
   using home = scratchDirectory(join(tmpdir(), 'muster-forms-'))
   const at = (name: string): string => join(home.path, name)
   const env = { HOME: home.path, PATH: '/usr/bin:/bin' }

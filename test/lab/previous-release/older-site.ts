@@ -15,7 +15,7 @@ import { eitherRelease, install } from './installed.ts'
  * What 0.2.0 has decided holds after two upgrades: its voucher and its ban. It ignored `p2p.network_id`, so a
  * new machine with that id must still find the site.
  */
-export async function upgradeOlderSite(): Promise<void> {
+export async function checkOlderSite(): Promise<void> {
   const options = { name: 'older', nodes: 3, expect: 1, controlPlane: 1, admission: 'voucher' } as const
   await withLab({ ...options, startAgents: false, program: eitherRelease }, async (lab) => {
     const oldest = async (...words: readonly string[]): Promise<void> => {

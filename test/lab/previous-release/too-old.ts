@@ -15,7 +15,7 @@ const firstStep = 'First upgrade every node to muster 0.5.0'
 const hosts = ['h1', 'h2']
 
 /** A site of 0.4.0 is offered this code by today's command, and then by its own, which checks as little as a channel. */
-export async function refuseTooOldSite(): Promise<void> {
+export async function checkTooOldSite(): Promise<void> {
   using images = scratchDirectory(join(tmpdir(), 'muster-too-old-'))
   const [old, image] = [releasedProgram('0.4.0'), join(images.path, '0.4.0')]
   await mustRun([process.execPath, old, 'lab', 'image', image])

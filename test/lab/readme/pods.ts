@@ -19,7 +19,7 @@ import { hostsOf, isReady } from '../support/kubernetes.ts'
 
 const data = '/var/lib/rancher/k3s'
 
-export async function runPodOfReadme(): Promise<void> {
+export async function checkPodOfReadme(): Promise<void> {
   const name = 'readme-pods'
   const readme = readFileSync(new URL('../../../README.md', import.meta.url), 'utf8')
   const block = readme.split('```\n').find((text) => text.startsWith('npm run lab -- --pods')) ?? ''

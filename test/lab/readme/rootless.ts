@@ -16,7 +16,7 @@ mount --bind /mnt/tun /dev/net/tun
 mkdir -m 700 /mnt/labs; chown 65534:65534 /mnt/labs
 MUSTER_LAB_DIRECTORY=/mnt/labs HOME=/mnt/labs exec setpriv --reuid=65534 --regid=65534 --clear-groups "$@"`
 
-export async function formWithoutRoot(): Promise<void> {
+export async function checkWithoutRoot(): Promise<void> {
   const isRoot = process.getuid?.() === 0
   const become = isRoot ? ['unshare', '--mount', 'sh', '-c', becomeSomebody, 'sh'] : []
   const ran = await run([...become, process.execPath, script], { timeoutMs: 280_000 * timeFactor })

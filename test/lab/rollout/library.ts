@@ -27,7 +27,7 @@ function writeProgram(directory: string): string {
   return path
 }
 
-export async function operateByLibrary(directory: string): Promise<void> {
+export async function checkLibrary(directory: string): Promise<void> {
   const options = { name: 'client', nodes: 1, admission: 'approve', image: imageIn(directory, '1') } as const
   await withLab(options, async (lab) => {
     await until(lab, 'h1 is ready', 120, (said) => said.size === 1 && [...said.values()].every(isReady))

@@ -14,14 +14,14 @@ export type Scenario = (
 ) => void
 
 /** Defines tests that build on each other, and prints the time of each. After one that fails, the others are skipped. */
-export function inOrder(): (title: string, play: () => Promise<unknown>) => void {
+export function inOrder(): (title: string, checkStep: () => Promise<unknown>) => void {
   let unfinished = ''
-  return (title, play) =>
+  return (title, checkStep) =>
     it.skipIf(isSkipped)(`${title}${skipNote}`, async (context) => {
       context.skip(unfinished !== '', `"${unfinished}" failed before`)
       unfinished = title
       const startedAt = performance.now()
-      await play()
+      await checkStep()
       const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0)
       process.stdout.write(`${seconds.padStart(5)} s  ${title}\n`)
       unfinished = ''
