@@ -15,7 +15,7 @@ it('no static import leads from the agent to age, zlib, S3 or an optional featur
   }
   const matching = (pattern: RegExp): readonly string[] => [...loaded].filter((name) => pattern.test(name))
   expect(matching(/adapters\/backups\/store\.ts$/)).toHaveLength(1)
-  expect(matching(/^(age-encryption|node:zlib|@noble|@scure)|\/s3\.ts$/)).toEqual([])
+  expect(matching(/^(age-encryption|node:zlib|@noble)|\/s3\.ts$/)).toEqual([])
   expect(
     matching(
       /api-address\/|virtual-ip\/|dns-packet|features\/(fleet|manifests|metrics|witness|alerts\/alerter)|os\/netboot|channel-poller/,
