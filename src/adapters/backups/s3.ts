@@ -48,7 +48,12 @@ export async function putObject(target: S3Target, upload: S3Upload): Promise<voi
   const transfer = new Upload({ client, params, queueSize: 1, leavePartsOnError: true })
   using _ = addAbortListener(signal, () => void transfer.abort())
   try {
-    await transfer.done()
+    const { ETag: tag } = await transfer.done()
+    // The client takes any page with status 200 for the completion.
+    if (transfer.uploadId !== undefined && tag === undefined)
+      throw new Error(
+        `${new URL(target.endpoint).host} did not confirm that it has joined the upload's parts`,
+      )
   } catch (error) {
     // A key may lack the right to remove the parts. That refusal must not hide the cause.
     if (transfer.uploadId !== undefined) {
@@ -186,12 +191,11 @@ function newClient(target: S3Target, environment: Environment): S3Client {
 }
 
 function failureOf({ endpoint }: S3Target, error: unknown): unknown {
-  const { $response: response } = error as { $response?: S3Response }
+  const { $response: response, Code: code } = error as { $response?: S3Response; Code?: string }
   if (response === undefined) return error
-  return (
-    response.refusal ??
-    new Error(`${new URL(endpoint).host} did not respond as an S3 service`, { cause: error })
-  )
+  // S3 may send its status before it knows the outcome.
+  const what = /^\w{1,64}$/.test(code ?? '') ? `failed with ${code}` : 'did not respond as an S3 service'
+  return response.refusal ?? new Error(`${new URL(endpoint).host} ${what}`, { cause: error })
 }
 
 function bucketOf({ endpoint, bucket, hasBucketInHost }: S3Target): string {

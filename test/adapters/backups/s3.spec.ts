@@ -172,6 +172,20 @@ it('names the cause of a failed part, although the key may not remove the others
   expect(methods).toEqual(['POST', 'PUT', 'DELETE'])
 })
 
+it.each([
+  ['<html>Log in</html>', 'did not confirm'],
+  ['<Error><Code>InternalError</Code></Error>', 'InternalError'],
+])('does not take 200 with %s for the completion of an upload in parts', async (text, cause) => {
+  await using server = await MockRegistry.start()
+  const begun = '<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>'
+  server.intercept = (request, response) => {
+    const body = request.method !== 'POST' ? '' : request.url!.includes('uploadId') ? text : begun
+    return request.resume().on('end', () => response.writeHead(200, { etag: '"1"' }).end(body))
+  }
+  const large = { name: 'large', content: Buffer.alloc(6e6), bytes: 6e6, signal: upload.signal }
+  await expect(putObject({ ...target, endpoint: `http://${server.host}` }, large)).rejects.toThrow(cause)
+})
+
 it('repeats an upload whose connection is reset', async () => {
   await using shaky = await MockRegistry.start()
   shaky.intercept = (request, response) =>
