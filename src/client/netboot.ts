@@ -7,6 +7,7 @@ import { createVoucher } from './access.ts'
 import type { Session } from './session.ts'
 import { requireOperator } from './session.ts'
 import type { NetbootOptions } from './types.ts'
+import { requireLevel } from './site-level.ts'
 
 /** A machine that boots at the end of a window has this long to install and join. */
 const installMs = 3_600_000
@@ -41,6 +42,7 @@ export async function openNetboot(session: Session, options: NetbootOptions): Pr
   const { networkId, nodeId, nonce } = await netbootStatus(session)
   const access = await session.call('GET /v1/access')
   requireOperator(access)
+  requireLevel(access)
   const { privateKeyText } = await key.open(access.operators)
   const { signer, signature } = signRequest(
     privateKeyText,

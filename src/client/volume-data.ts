@@ -29,6 +29,7 @@ import { namedNode } from './review.ts'
 import type { Session } from './session.ts'
 import type { VolumeOptions, VolumeResult } from './types.ts'
 import { requireAccepted } from './volume-loss.ts'
+import { requireLevel } from './site-level.ts'
 
 // Saves, restores and moves the data of volumes. Passwords are opened on this computer, and sealed to one node.
 
@@ -405,9 +406,9 @@ async function openPassword(
 }
 
 export async function submit(session: Session, command: VolumeCommand): Promise<void> {
-  const { privateKeyText } = await (
-    await session.key()
-  ).open((await session.call('GET /v1/access')).operators)
+  const access = await session.call('GET /v1/access')
+  requireLevel(access)
+  const { privateKeyText } = await (await session.key()).open(access.operators)
   const text = JSON.stringify(command)
   const { signer, signature } = signRequest(privateKeyText, { text }, 'muster/volume-command/1')
   await request(session, 'POST /v1/volumes/command', {

@@ -4,7 +4,7 @@ import { streamLines } from '../../../src/agent/api/respond.ts'
 import type { VolumeChange } from '../../../src/api/volume-resources.ts'
 import { leave } from '../../../src/client/leave.ts'
 import { Session } from '../../../src/client/session.ts'
-import { changeVolumes, discardVolume, recoverVolumes } from '../../../src/client/volume-data.ts'
+import { changeVolumes, discardVolume, recoverVolumes, submit } from '../../../src/client/volume-data.ts'
 import { backupOf } from '../../../src/agent/features/volumes/protection/survey.ts'
 import { realTime } from '../../../src/system/time.ts'
 import { muster } from '../../cli/fake-agent.ts'
@@ -181,4 +181,9 @@ it.each([
     code,
     stderr: expect.stringContaining('its annotation'),
   })
+})
+
+it('signs no command for a site below level 5', async () => {
+  const { session } = await newSession({ 'GET /v1/access': () => ({ clusterId: 'cd', level: 4 }) })
+  await expect(submit(session, { kind: 'cancel', id: 'a' })).rejects.toMatchObject({ code: 'ERR_SITE_LEVEL' })
 })
