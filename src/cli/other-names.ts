@@ -2,6 +2,8 @@ const listsNodes = '`muster get nodes` lists the nodes'
 const joins = '`muster agent` bootstraps or joins a cluster automatically'
 const explains = '`muster plan explain NODE` explains why a node has its role'
 const upgradesSite = '`muster rollout start --image SOURCE` upgrades a whole site'
+const rolloutFlags =
+  'image site window dry-run max-unavailable check without include follow poll-interval no-wait timeout operator-key passphrase-file'
 
 /** What people type who know a similar tool or follow an old hint, and what to use instead. No spelling is close to these. */
 const otherNames: Readonly<Record<string, string>> = {
@@ -29,8 +31,7 @@ const otherNames: Readonly<Record<string, string>> = {
   uninstall:
     '`muster node leave` removes this node from its cluster; docs/guides/operating.md explains how to uninstall muster',
   up: '`muster lab up` starts a cluster on this computer',
-  'upgrade --image': upgradesSite,
-  'upgrade --site': upgradesSite,
+  ...Object.fromEntries(rolloutFlags.split(' ').map((flag) => [`upgrade --${flag}`, upgradesSite])),
   'upgrade abort': '`muster rollout abort` ends a rollout',
   'upgrade pause': '`muster rollout pause` pauses a rollout',
   'upgrade resume': '`muster rollout resume` resumes a rollout',

@@ -18,9 +18,10 @@ export async function runInSite(typed: Invocation, site: SiteFolder, run: Run): 
   const { command } = typed
   const isAboutAgent = command.subject === 'agent'
   const namesAgent = isAboutAgent && !isForSite({ ...typed, site })
-  if (!site.isConverted && command.path.join(' ') !== 'site convert')
+  // The conversion needs a valid configuration.
+  if (!site.isConverted && !['site convert', 'config validate'].includes(command.path.join(' ')))
     throw new MusterError('ERR_SITE_CONVERT', { path: site.directory })
-  if (command.opensSite) return run(inSite(typed, site))
+  if (command.opensSite || !site.isConverted) return run(inSite(typed, site))
   const isOpen = await open(typed, site, namesAgent)
   const invocation = inSite(typed, site)
   try {

@@ -78,7 +78,11 @@ export async function convert(invocation: Invocation, site: SiteFolder): Promise
   await site.changeSettings({ base: inFolder(base), k3s: inFolder(k3s), ...(recipe && { image: recipe }) })
   await startSharing(site, path, print)
   await saveSite(invocation, site)
-  print(`Converted. Run \`muster operator add KEY\` once for each other operator key, so that it opens ${layout.vault}.
+  const sharing =
+    path === undefined
+      ? `Without an operator key, Git holds neither ${layout.config} nor secrets/, so back them up.`
+      : `Run \`muster operator add KEY\` once for each other operator key, so that it opens ${layout.vault}.`
+  print(`Converted. ${sharing}
 Pass the next \`muster iso\` the flags of the last one: the folder remembers them from then on.`)
 }
 

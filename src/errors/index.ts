@@ -172,7 +172,7 @@ const catalogue = {
   },
   ERR_SITE_CONVERT: {
     message: 'The site folder {path} has the layout of muster 0.4.0.',
-    hint: 'Run `muster site convert` in it once, which changes nothing on the site. If a colleague has done that, pull their commit instead.',
+    hint: 'Run `muster site convert` in it once, which changes nothing on the site. If a colleague has done that, pull their commit instead. A clone of a folder without an operator key needs site.yaml and secrets/ from the original first.',
     exitCode: 1,
   },
   ERR_SITE_CLONE: {

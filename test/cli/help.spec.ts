@@ -53,6 +53,7 @@ it('every removed spelling is a usage error that names the current one', async (
   expect(keys.length).toBeGreaterThan(40)
   for (const [removed = '', current = ''] of [
     ['get members', 'get nodes'],
+    ['upgrade --follow', 'rollout start'],
     ...['status', 'pause', 'resume', 'abort'].map((verb) => [`upgrade ${verb}`, `rollout ${verb}`]),
     ...['admit', 'ban', 'unblock', 'remove', 'leave'].map((verb) => [verb, `node ${verb}`]),
     ...['slots', 'rollback', 'reset'].map((verb) => [verb, `machine ${verb}`]),

@@ -84,6 +84,7 @@ describe('a site folder of 0.4.0', () => {
           code: 1,
           stderr: expect.stringContaining('`muster site convert`'),
         })
+      expect(await run('config validate')).toMatchObject({ code: 0 })
       expect(globSync(`${site}/**`)).toEqual(files)
       expect(await run('site convert')).toMatchObject({
         code: 0,

@@ -124,9 +124,13 @@ async function init(invocation: Invocation): Promise<void> {
   const { startSharing } = await import('../../client/folder/share.ts')
   await startSharing(site, site.existing('operatorKey'), printTo(invocation))
   await saveSite(invocation, site)
+  const keeping =
+    site.existing('vault') === undefined
+      ? 'Back up the whole folder: without an operator key, Git holds neither site.yaml nor secrets/.'
+      : `Keep it in Git, and back up ${site.path('operatorKey')}: with those two, nothing is lost.`
   terminal.stderr
     .write(`Created ${site.directory}${flags.isSet('config') ? '' : ', with an operator key and a key for images'}.
-Keep it in Git, and back up ${site.path('operatorKey')}: with those two, nothing is lost.
+${keeping}
 
 Next, in that folder:
 ${draft.nextSteps}
