@@ -37,4 +37,4 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: .ci/in-debian sh -ec 'npm ci; npm run test:tools; npm run test:whole -- --k3s official'
+      - run: .ci/in-debian sh -ec 'npm ci && npm run test:tools && npm run test:whole -- --k3s official'

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 
 const read = (path: string): string => readFileSync(new URL(`../../src/${path}`, import.meta.url), 'utf8')
 
-/** test/lab/client.lab.ts takes this program from the page and runs it. */
+/** test/lab/rollout.lab.ts takes this program from the page and runs it. */
 const example = `import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterClient } from 'muster'
 

@@ -207,7 +207,7 @@ describe.skipIf(!can)(`a control plane${why}`, () => {
 describe('the list of rules', () => {
   it('names tests that exist', () => {
     const specs = readdirSync(import.meta.dirname).filter((file) => /\.(spec|system)\.ts$/.test(file))
-    const titles = [...specs, '../../test/lab/pods.lab.ts']
+    const titles = [...specs, '../../test/lab/readme/pods.ts']
       .map((file) => read(join(import.meta.dirname, file)) ?? '')
       .join('\n')
       .split('\n')

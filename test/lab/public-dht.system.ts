@@ -1,5 +1,5 @@
 // Proves with two js-libp2p servers in a lab's internet that holders of one relay key find each other in the DHT, and
-// then leave it alone. (token-alone.lab.ts has real agents, and Kubo's servers.)
+// then leave it alone. (nat.lab.ts has real agents, and Kubo's servers.)
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

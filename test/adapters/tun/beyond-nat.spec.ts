@@ -1,5 +1,5 @@
 // Proves in virtual time that nodes behind NATs reach each other through a relay at once, move to a direct path where
-// there is one, and find another when routers and relays fail. test/lab/places.lab.ts does so with real routers.
+// there is one, and find another when routers and relays fail. test/lab/nat.lab.ts does so with real routers.
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { OverlayPath } from '../../../src/core/overlay/intent.ts'
 import { PlayedInternet, Router } from './played-internet.ts'
