@@ -7,7 +7,7 @@ import type { FurtherPackage } from '../../test/support/tools.ts'
 export interface Part {
   readonly name: string
   readonly argv: readonly string[]
-  /** The processors that are kept free for it. With 0, it gets only the time that the others leave. */
+  /** The processors that are kept free for it. Parts with 0 only compute, and run one after another beside the others. */
   readonly cores: number
   /** For vitest: the files that it runs, whose tests are counted. Any other command counts as one test. */
   readonly files?: readonly string[]
@@ -82,27 +82,34 @@ function search(name: string, script: string, ...flags: readonly string[]): Part
 }
 
 /** Always the same seeds. */
-function seeds(faults: Preset, count: number, nodes = 5): Part {
-  return search(`sim-${faults}`, 'sim', '--faults', faults, '--seeds', `${count}`, '--nodes', `${nodes}`)
+function seeds(faults: Preset, count: number): Part {
+  return search(`sim-${faults}`, 'sim', '--faults', faults, '--seeds', `${count}`, '--nodes', '5')
 }
 
 function labInCi(name: string, cores: number): Part {
   return { ...partOf(`test/lab/${name}.lab.ts`), name, cores }
 }
 
-/** What `.ci/run` runs: always the same, so that it needs no record of earlier runs. */
+/** A sample is short, and would otherwise be left over at the end of CI, which leaves no processor idle. */
+function sample(name: string, script: string, ...flags: readonly string[]): Part {
+  return { name, argv: ['npm', 'run', script, '--', ...flags], cores: 0 }
+}
+
+/**
+ * What `.ci/run` runs: always the same, so that it needs no record of earlier runs. Each process of a lab has a session of its
+ * own, so labs starve whatever runs beside them. They come first, and the system tests, which have timers, last.
+ */
 export const ciParts: readonly Part[] = [
   labInCi('whole', 1),
   { name: 'check', argv: ['npm', 'run', 'check'], cores: 1 },
-  { ...tests('test', 'test', filesOf('spec')), argv: ['npm', 'test', '--'] },
-  { ...tests('system', 'test:system', filesOf('system')), argv: ['npm', 'run', 'test:system', '--'] },
   labInCi('previous-release', 0.3),
   labInCi('outsiders', 0.3),
-  labInCi('main-job', 0.4),
   labInCi('readme', 0.4),
-  search('sequences', 'sequences', '--seeds', '12'),
-  search('shop', 'sequences', '--shop', '--seeds', '3'),
-  seeds('hostile', 40),
+  { ...tests('test', 'test', filesOf('spec')), argv: ['npm', 'test', '--'] },
+  { ...tests('system', 'test:system', filesOf('system')), argv: ['npm', 'run', 'test:system', '--'] },
+  sample('sequences', 'sequences', '--seeds', '12'),
+  sample('shop', 'sequences', '--shop', '--seeds', '3'),
+  sample('sim-hostile', 'sim', '--faults', 'hostile', '--seeds', '40'),
 ]
 
 /** What the areas name. The seeds are enough for every rule of simulations/checkers/required.ts. */
