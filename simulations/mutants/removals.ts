@@ -99,7 +99,7 @@ export const removalMutants: readonly Mutant[] = [
       'const leftover = past && blocked(input, servers) !== undefined ? removeLeftover(input, past) : undefined',
     breaks: ['L2'],
     exposure: like('cleared-too-early-70309'),
-    firstSeed: 33,
+    firstSeed: 181,
     seedsMax: 200,
   },
   {
@@ -232,7 +232,7 @@ export const removalMutants: readonly Mutant[] = [
     ],
     breaks: ['L2'],
     exposure: like('gave-up-while-joining-2151611'),
-    firstSeed: 124,
+    firstSeed: 541,
     seedsMax: 600,
   },
 ]
