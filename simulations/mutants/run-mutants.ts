@@ -90,17 +90,24 @@ async function tried(trial: Trial, signal?: AbortSignal): Promise<TrialResult | 
     workerData: { ...trial },
   })
   return new Promise((resolve) => {
-    const timer = setTimeout(() => {
+    // In the thread's processor time, since the trials may get only what labs leave.
+    let [usedMs, seedBeganMs] = [0, 0]
+    const check = async (): Promise<void> => {
+      const { user, system } = await worker.cpuUsage()
+      usedMs = (user + system) / 1_000
+      if (usedMs - seedBeganMs < seedMaxMs) return
       resolve(`a seed without an end after ${seedMaxMs / 1_000} s`)
-      void worker.terminate()
-    }, seedMaxMs)
+      await worker.terminate()
+    }
+    // A thread that has just ended has no usage.
+    const timer = setInterval(() => void check().catch(() => undefined), 1_000)
     worker.on('message', (word: TrialResult | typeof seedEnded) => {
-      if (word === seedEnded) timer.refresh()
+      if (word === seedEnded) seedBeganMs = usedMs
       else resolve(word)
     })
     worker.once('error', (error) => resolve(error instanceof Error ? error.message : String(error)))
     void untilExit(worker, signal).then(() => {
-      clearTimeout(timer)
+      clearInterval(timer)
       resolve(signal?.aborted === true ? undefined : 'the thread ended without a word')
     })
   })
