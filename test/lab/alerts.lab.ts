@@ -141,17 +141,22 @@ describe('two servers and a witness, with Alertmanager and a directory for their
     await fleet(`add ${file}`)
   })
 
-  scenario('the witness alone calls for help, and tells the fleet', async (lab) => {
+  scenario('the witness alone calls for help', async (lab) => {
     const faults = ['NodeUnreachable h1', 'NodeUnreachable h2', 'QuorumLost']
     const heard = async (): Promise<readonly string[]> => (await heardBy(servers, 'alertmanager')).toSorted()
     const all = (status: string): readonly string[] => faults.map((fault) => `${status} ${fault}`)
-    const problems = async (): Promise<readonly string[] | undefined> =>
-      (await operatorOf(lab).itemOf('shop')).status?.problems.map(({ name }) => name)
     await Promise.all(['h1', 'h2'].map((host) => lab.cutPower(host)))
     await expect.poll(heard, patience).toEqual(all('firing'))
-    await expect.poll(problems, patience).toContain('QuorumLost')
     await Promise.all(['h1', 'h2'].map((host) => lab.start(host)))
     await expect.poll(heard, patience).toEqual([...all('firing'), ...all('resolved')])
+  })
+
+  // A witness cannot check the applications, so it writes no status.
+  scenario('a server alone tells the fleet', async (lab) => {
+    const problems = async (): Promise<readonly string[] | undefined> =>
+      (await operatorOf(lab).itemOf('shop')).status?.problems.map(({ name }) => name)
+    await Promise.all(['h1', 'h3'].map((host) => lab.cutPower(host)))
+    await expect.poll(problems, patience).toContain('QuorumLost')
   })
 })
 
