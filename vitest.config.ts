@@ -1,11 +1,8 @@
 import { globSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestUserConfig } from 'vitest/config'
 import { timeFactor } from './test/support/time-factor.ts'
-
-// The tests start Node thousands of times. With the cache, each start takes half the time.
-process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', import.meta.url))
+import './test/setup/own-directories.ts'
 
 /** What `npm test` and `npm run test:system` have in common. */
 export const common: TestUserConfig = {

@@ -1,9 +1,6 @@
-import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 import { timeFactor } from './test/support/time-factor.ts'
-
-// The tests start Node thousands of times. With the cache, each start takes half the time.
-process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('.cache/compiled', import.meta.url))
+import './test/setup/own-directories.ts'
 
 /** The contract double hurries: k3s makes a new server wait for up to 15 s, and each cluster has at least two. */
 process.env['K3S_CONTRACT_TIME_SCALE'] ??= '0.5'

@@ -1,5 +1,6 @@
 import { defineConfig } from 'vitest/config'
 import { timeFactor } from './test/support/time-factor.ts'
+import './test/setup/own-directories.ts'
 
 /** Tests on emulated machines that boot the real image: one after another, since each fills this machine. */
 export default defineConfig({

@@ -1,23 +1,10 @@
 import { existsSync } from 'node:fs'
-import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { isOwnFile } from '../client/folder/site-folder.ts'
 import { MusterError } from '../errors/index.ts'
-import type { Invocation, Terminal } from './command.ts'
-import { readIfPossible } from '../system/files.ts'
+import type { Invocation } from './command.ts'
+import { configHome } from '../system/config-home.ts'
 import { giveToCaller, makeOutput } from './image-output.ts'
-
-/** The key that signs this user's images outside a site folder. It is the same with and without sudo. */
-function userKeyPath({ environment }: Terminal): string {
-  const caller = process.getuid?.() === 0 ? environment['SUDO_USER'] : undefined
-  const account =
-    caller &&
-    readIfPossible('/etc/passwd')
-      ?.split('\n')
-      .find((line) => line.startsWith(`${caller}:`))
-  const home = account?.split(':')[5] || environment['HOME'] || homedir()
-  return join(environment['XDG_CONFIG_HOME'] || join(home, '.config'), 'muster', 'signing.key')
-}
 
 /**
  * Path of the key that signs an image: that of the flag, of the site, of a checkout's cache, or of the user. Only the
@@ -36,7 +23,7 @@ export async function imageKeyPath(
   const cached = [imageCache, '.cache/image']
     .map((each) => join(each, 'signing.key'))
     .find((each) => isOwnFile(each) && isOwnFile(dirname(each)))
-  const path = given ?? cached ?? userKeyPath(terminal)
+  const path = given ?? cached ?? join(configHome(terminal.environment), 'signing.key')
   const isNew = mayCreate && given === undefined && !existsSync(path)
   if (isNew) makeOutput(dirname(path), terminal)
   signingKey(path, isNew)

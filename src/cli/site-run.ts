@@ -1,4 +1,5 @@
 import { isOwnCluster, networkOfFolder, rememberCluster, requireOwnToken } from '../client/folder/cluster.ts'
+import { KeptKeys } from '../client/folder/kept-keys.ts'
 import type { SiteFolder } from '../client/folder/site-folder.ts'
 import { syncFolder, type SyncUser } from '../client/folder/sync.ts'
 import { type ExitCode, hasCode, messageOf, MusterError } from '../errors/index.ts'
@@ -80,7 +81,9 @@ export function syncUserOf(invocation: Invocation, site: SiteFolder, consent: Sy
   return {
     keys: () => [...invocation.flags.texts('operator-key'), site.path('operatorKey')],
     passphrase: (path) => sharedPassphraseOf(invocation, path),
+    kept: new KeptKeys(invocation.terminal.environment),
     print: printTo(invocation),
+    isAtTerminal: invocation.terminal.stdin.isTTY === true,
     consent,
   }
 }

@@ -35,7 +35,10 @@ export async function accept(invocation: Invocation, site: SiteFolder): Promise<
     site,
     syncUserOf(invocation, site, (text) => review(invocation, text)),
   )
-  if (isNewKey) await site.useOperatorKey(path)
+  if (isNewKey) {
+    await site.useOperatorKey(path)
+    await saveSite(invocation, site)
+  }
   const { vault } = site.local()
   const readers = vault ? ` ${layout.vault} is for the keys ${shortKeys(operatorsOf(vault))}.` : ''
   printTo(invocation)(

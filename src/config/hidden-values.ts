@@ -1,7 +1,8 @@
 import { CST, type Document, isAlias, isMap, isScalar, isSeq, Lexer, parseAllDocuments } from 'yaml'
+import { isPublicValue } from './public-keys.ts'
 import { withoutCredentials, withoutSecrets, withoutSecretsInLine } from './secrets.ts'
 
-// A configuration that may be committed: the same text, with `<secret:NAME>` in place of all that `withoutSecrets` hides.
+// A configuration that may be committed: the same text, with `<secret:NAME>` in place of all that is not known to be public.
 
 const placeholder = /<secret:(\w+)>/g
 
@@ -10,6 +11,8 @@ interface Found {
   readonly end: number
   /** As YAML reads it. */
   readonly value: string
+  /** It looks like a secret. Otherwise it is only not known to be public. */
+  readonly isRecognised: boolean
 }
 
 /**
@@ -18,7 +21,7 @@ interface Found {
  */
 export function hideValues(
   text: string,
-  nameOf: (written: string, value: string) => string,
+  nameOf: (written: string, value: string, isRecognised: boolean) => string,
   known: readonly string[] = [],
 ): string {
   const lines = known
@@ -31,10 +34,10 @@ export function hideValues(
     ...commentsIn(text, telling),
   ]
   let [shown, at] = ['', 0]
-  for (const { start, end, value } of found.toSorted((a, b) => a.start - b.start)) {
+  for (const { start, end, value, isRecognised } of found.toSorted((a, b) => a.start - b.start)) {
     const written = text.slice(start, end).trimEnd()
     if (start < at || written === '') continue
-    shown += `${text.slice(at, start)}<secret:${nameOf(written, value)}>`
+    shown += `${text.slice(at, start)}<secret:${nameOf(written, value, isRecognised)}>`
     at = start + written.length
   }
   return shown + text.slice(at)
@@ -49,28 +52,36 @@ function isSecret(text: string): boolean {
 }
 
 function secretsIn(document: Document.Parsed, known: readonly string[]): readonly Found[] {
-  const walk = (node: unknown, shown: unknown): readonly Found[] => {
-    const inner = (key: unknown): unknown => (shown as Record<string, unknown> | null)?.[String(key)]
-    if (isAlias(node)) return walk(node.resolve(document), shown)
-    if (isSeq(node)) return node.items.flatMap((item, index) => walk(item, inner(index)))
+  /** @param path undefined for a key */
+  const walk = (node: unknown, shown: unknown, path?: readonly (string | number)[]): readonly Found[] => {
+    const inner = (item: unknown, key: string | number): readonly Found[] =>
+      walk(item, (shown as Record<string, unknown> | null)?.[key], [...(path ?? []), key])
+    if (isAlias(node)) return walk(node.resolve(document), shown, path)
+    if (isSeq(node)) return node.items.flatMap((item, index) => inner(item, index))
     if (isMap(node))
       return node.items.flatMap(({ key, value }) => {
         const name = isScalar(key) ? key.value : undefined
-        return [...walk(key, name), ...walk(value, inner(name))]
+        return [...walk(key, name), ...inner(value, String(name))]
       })
     if (!isScalar(node) || !node.range) return []
     const value = String(node.value)
-    return Object.is(node.value, shown) &&
-      !isSecret(value) &&
-      !value.split('\n').some((line) => known.includes(line.trim()))
+    const isRecognised = !Object.is(node.value, shown) || isSecret(value)
+    const isPublic =
+      node.comment?.trim() === publicMark ||
+      ((path === undefined || isPublicValue(path, node.value)) &&
+        !value.split('\n').some((line) => known.includes(line.trim())))
+    return isPublic && !isRecognised
       ? []
-      : [{ start: node.range[0], end: node.range[1], value }]
+      : [{ start: node.range[0], end: node.range[1], value, isRecognised }]
   }
-  return walk(document.contents, withoutSecrets(document.toJS()))
+  return walk(document.contents, withoutSecrets(document.toJS()), [])
 }
 
-/** The content of a file, or a variable. */
-const commentedOut = /^[\s#-]*(?:content|entity|list|[A-Z][A-Z\d_]+)(?:: +|=)\S+\s*$/
+/** The comment after a value that the owner wants in Git. */
+const publicMark = 'public'
+
+/** Not prose: a setting with its value, an item of a list, a URL, or a word that looks random. */
+const notProse = /^[\s#]*(?:- |[a-z][\w-]*: +\S)|\w=\S|:\/\/|\b(?=\w*\d)(?=\w*[a-zA-Z])\w{8}|\w{24}/
 
 /** An old secret is often only commented out. */
 function commentsIn(text: string, known: readonly string[]): readonly Found[] {
@@ -80,9 +91,11 @@ function commentsIn(text: string, known: readonly string[]): readonly Found[] {
   for (const token of new Lexer().lex(text)) {
     if (marks.includes(token)) continue
     const value = token.slice(1)
-    const isKnown = (): boolean => commentedOut.test(value) || known.some((each) => value.includes(each))
-    if (token.startsWith('#') && (withoutSecretsInLine(value) !== value || isSecret(value) || isKnown()))
-      found.push({ start: at + 1, end: at + token.length, value })
+    if (token.startsWith('#')) {
+      const isRecognised = withoutSecretsInLine(value) !== value || isSecret(value)
+      if (isRecognised || notProse.test(value) || known.some((each) => value.includes(each)))
+        found.push({ start: at + 1, end: at + token.length, value, isRecognised })
+    }
     at += token.length
   }
   return found

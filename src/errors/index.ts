@@ -177,7 +177,7 @@ const catalogue = {
   },
   ERR_SITE_CLONE: {
     message: 'This copy of the site folder needs an operator key to open its secrets, and {path} is none.',
-    hint: 'Run `muster site accept --operator-key FILE`.',
+    hint: 'Run `muster site accept --operator-key FILE`. If Git has deleted your key, it is in ~/.config/muster/keys.',
     exitCode: 2,
   },
   ERR_SITE_CONFLICT: {

@@ -57,7 +57,7 @@ export function labEnvironment(toolRoot: string): Record<string, string> {
   const inherited = Object.entries(process.env).filter(
     (entry): entry is [string, string] =>
       entry[1] !== undefined &&
-      /^(PATH|HOME|LANG|LC_.*|TERM|TMPDIR|TZ|NO_COLOR|NODE_COMPILE_CACHE|MUSTER_(?!ROOT$|SOCKET$|HOST$).*|K3S_CONTRACT_.*)$/.test(
+      /^(PATH|HOME|LANG|LC_.*|TERM|TMPDIR|TZ|XDG_CONFIG_HOME|NO_COLOR|NODE_COMPILE_CACHE|MUSTER_(?!ROOT$|SOCKET$|HOST$).*|K3S_CONTRACT_.*)$/.test(
         entry[0],
       ),
   )

@@ -99,7 +99,10 @@ export async function muster(
       stdin: typeof stdin === 'string' ? Readable.from([stdin]) : Object.assign(Readable.from([]), stdin),
       stdout,
       stderr,
-      environment,
+      environment: {
+        ...(!environment['HOME'] && { XDG_CONFIG_HOME: process.env['XDG_CONFIG_HOME'] }),
+        ...environment,
+      },
     },
     signal,
   )

@@ -195,7 +195,6 @@ it.each([
   ['hostnme: till', 'unknown key'],
   ['bundles: [{target: x}]', 'needs `targets`'],
   ['stages: {boot: [{if: "test ! -e /oem/done", commands: [mkfs.xfs /dev/sdz]}]}', 'at every boot'],
-  ['runcmd: [enrol hush-password]', 'would end up in Git'],
   ['sops: {mac: x}', 'encrypted with SOPS'],
   ['muster: {token: x}', 'belongs to a muster site'],
 ])('refuses %s at its line, and creates nothing', async (line, cause) => {

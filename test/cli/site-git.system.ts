@@ -1,7 +1,17 @@
 // Proves with the real Git that a clone and an operator key are the whole site, that two people lose none of each other's
 // changes, and that a commit changes nothing that the owner has not seen.
 import { execFileSync } from 'node:child_process'
-import { existsSync, lstatSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs'
+import {
+  existsSync,
+  globSync,
+  lstatSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
@@ -10,6 +20,7 @@ import { changeOperators, sealVault, withItem, withOperator } from '../../src/cl
 import { newOperatorKey, readOperatorKey, writeOperatorKey } from '../../src/client/operator.ts'
 import { copyOf } from '../stored/stored.ts'
 import { smallBase } from '../support/small-base.ts'
+import { muster } from './fake-agent.ts'
 import { Copy, sshKey, takeApplications } from './sites.ts'
 
 const stored = copyOf('0.4.0')
@@ -59,8 +70,58 @@ it('Git gets the configuration, and no secret, whatever a command has written', 
   owner.commit()
   const history = owner.git('log', '-p', '--text')
   expect(history).toContain(`${sshKey} departed`)
+  expect(owner.git('ls-files')).not.toContain('image.tar')
   for (const secret of [token, voucher, password, ...keysOf(owner), owner.read('secrets/operator.key')])
     expect(history).not.toContain(secret.split('\n').toSorted((a, b) => b.length - a.length)[0])
+})
+
+it('a reviewer sees a hidden command at a terminal, and neither Git nor a log does', async () => {
+  const other = await colleague()
+  other.edit('site.yaml', /$/, 'runcmd: [enrol open-sesame, login --password hush-hush]\n')
+  await other.must('key', 'show')
+  other.commit()
+  owner.pull(other)
+  const { stderr } = await muster(['key', 'show'], { MUSTER_SITE: owner.at('.') }, { isTTY: true })
+  expect(stderr).toContain('runcmd: [enrol open-sesame, <secret:')
+  expect((await owner.must('site', 'accept')) + owner.git('log', '-p')).not.toMatch(/sesame|hush/)
+})
+
+it.each<[string, (stranger: Copy) => unknown]>([
+  ['clean -xfd', () => undefined],
+  ['reset --hard; clean -xfd', () => undefined],
+  ['stash --all; stash drop', () => undefined],
+  ...['checkout -f FETCH_HEAD', 'reset --hard; merge FETCH_HEAD'].map(
+    (line): [string, (stranger: Copy) => void] => [
+      `fetch ../stranger; ${line}; rm -rf secrets`,
+      (stranger) => {
+        for (const name of readdirSync(owner.at('secrets')))
+          if (name !== 'old') stranger.write(`secrets/${name}`, '{}')
+        stranger.git('add', '--force', 'secrets')
+        stranger.commit()
+      },
+    ],
+  ),
+])('no key is lost to git %s', async (lines, prepare) => {
+  const run = (...words: string[]) => muster(words, { HOME: at('home'), MUSTER_SITE: owner.at('.') })
+  const stranger = owner.clone(at('stranger'))
+  await run('key', 'replace', 'image', 'release', 'apps')
+  const [before, key] = [keysOf(owner), owner.read('secrets/operator.key')]
+  prepare(stranger)
+  for (const line of lines.split('; ')) owner.git(...line.split(' '))
+  expect((await run('iso')).stderr).toContain('~/.config/muster/keys')
+  const [copy = ''] = globSync(at('home/.config/muster/keys/*.key'))
+  expect([readFileSync(copy, 'utf8'), lstatSync(copy).mode & 0o77]).toEqual([key, 0])
+  expect((await run('site', 'accept', '--operator-key', copy)).code).toBe(0)
+  expect(keysOf(owner)).toEqual(before)
+  expect((await run('app', 'secret', 'hello')).stdout).toContain('PASSWORD')
+})
+
+it('a passphrase also protects the copy of a key', async () => {
+  const run = (...words: string[]) => muster(words, { HOME: at('home'), MUSTER_SITE: owner.at('.') })
+  owner.write('words', 'a long passphrase')
+  await run('key', 'passphrase', '--new-passphrase-file', owner.at('words'))
+  const copies = globSync(at('home/.config/muster/keys/*.key')).map(readOperatorKey)
+  expect(await Promise.all(copies)).toMatchObject([{ isLocked: true }])
 })
 
 it.each([[[]], [['-c', 'core.autocrlf=true']]])('a clone %j and a key make the same ISO', async (flags) => {

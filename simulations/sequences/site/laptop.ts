@@ -30,7 +30,7 @@ export async function runCommand(
         done()
       },
     })
-  const environment = { MUSTER_ROOT: on?.name ?? 'laptop', MUSTER_SITE: site.folder }
+  const environment = { MUSTER_ROOT: on?.name ?? 'laptop', MUSTER_SITE: site.folder, HOME: 'home' }
   const terminal = {
     stdin: Readable.from([]),
     stdout: writer('stdout'),

@@ -48,7 +48,7 @@ export const keyCommands: readonly Command[] = [
   {
     path: ['key', 'passphrase'],
     summary: 'Set, change or remove the passphrase of an operator key',
-    description: `The key stays the same. Copies of the file keep the previous passphrase, or none.`,
+    description: `The key stays the same. The copy in ~/.config/muster/keys changes too, but your own copies do not.`,
     positionals: [{ name: 'FILE', inSite: (site) => site.path('operatorKey') }],
     flags: {
       remove: { type: 'boolean', summary: 'remove the passphrase' },
@@ -73,6 +73,8 @@ async function changeKey(invocation: Invocation): Promise<void> {
   const key = await stored.open(() => passphraseOf(invocation, path))
   const passphrase = isRemoved ? undefined : await newPassphraseOf(invocation, path, 'new-passphrase-file')
   await changePassphrase(path, key, passphrase)
+  const { KeptKeys } = await import('../../client/folder/kept-keys.ts')
+  await new KeptKeys(terminal.environment).renew(path, key.publicKey)
   terminal.stderr.write(`${path} has ${isRemoved ? 'no passphrase' : 'the new passphrase'}\n`)
 }
 

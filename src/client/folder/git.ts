@@ -31,7 +31,7 @@ export function readIndex(directory: string): GitIndex | undefined {
   return { entries: Object.fromEntries(entries), modified }
 }
 
-function repositoryOf(directory: string): string | undefined {
+export function repositoryOf(directory: string): string | undefined {
   if (existsSync(join(directory, '.git'))) return directory
   return directory === dirname(directory) ? undefined : repositoryOf(dirname(directory))
 }

@@ -102,7 +102,7 @@ function refuseTracked(paths: readonly string[]): void {
   throw new MusterError('ERR_SITE_GIT', {
     detail: `Git tracks ${printable(found.join(', '))}, which must stay on this computer`,
     remedy:
-      'Take it out with `git rm --cached`. If you have committed it, replace the secrets in it. If anyone else has, delete it, since it has overwritten your file.',
+      'Take it out with `git rm --cached`. If you have committed it, replace the secrets in it. If anyone else has, delete it, since it has overwritten your file. Your operator key is safe in ~/.config/muster/keys.',
   })
 }
 

@@ -2,6 +2,7 @@ import { type OperatorKey, readOperatorKey } from '../../components/keys.ts'
 import { MusterError } from '../../errors/index.ts'
 import { networkOf } from '../../os/site-config/later-token.ts'
 import { textInGit } from './git.ts'
+import type { KeptKeys } from './kept-keys.ts'
 import type { Vault } from './settings.ts'
 import { layout, refuseConflict, type SiteFolder } from './site-folder.ts'
 import { ownConfig } from './tokens.ts'
@@ -13,6 +14,7 @@ export interface KeyHolder {
   /** Paths of the operator keys to try. */
   readonly keys: () => readonly string[]
   readonly passphrase: (path: string) => Promise<string>
+  readonly kept: KeptKeys
 }
 
 export interface Pulled {
@@ -86,7 +88,9 @@ export async function readPulled(
   const isTrusted = ({ signer, isOwn }: Opened): boolean =>
     isOwn || (known !== undefined && operatorsOf(known).includes(signer))
   const earlier: Opened[] = []
-  for (const each of others) {
+  // Git may have reset the file, and cleaned away what this copy knew.
+  const kept = current && !known ? await user.kept.vault(site, current.vault.id) : undefined
+  for (const each of others.concat(kept ?? [])) {
     const opened = await openWith(keys, each)
     if (opened && isOfSite(opened) && isTrusted(opened)) earlier.push(opened)
   }

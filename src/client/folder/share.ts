@@ -28,6 +28,9 @@ export const ignoredText = `# Git takes only these files at the top, since any o
 *.img*
 *.qcow2*
 *.raw*
+*.tar
+*.app
+*.base
 *kubeconfig
 *.muster-new
 .muster-*

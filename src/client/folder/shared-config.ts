@@ -4,12 +4,13 @@ import { hideValues, revealValues } from '../../config/index.ts'
 import { orElse } from '../../core/model/or-else.ts'
 import { MusterError } from '../../errors/index.ts'
 import { secretDigest } from '../admission.ts'
+import { printable } from '../review.ts'
 import { saveSecrets } from './config.ts'
 import { mergeTexts } from './git.ts'
 import type { Vault } from './settings.ts'
 import { layout, refuseConflict, type SiteFolder } from './site-folder.ts'
 import { type FolderConfig, ownConfig, parseFolderConfig, usableConfig } from './tokens.ts'
-import { withItem } from './vault.ts'
+import { merged, withItem } from './vault.ts'
 
 // `site.yaml` and `site.shared.yaml` are one configuration, with and without its secrets. Either may be edited.
 
@@ -65,6 +66,27 @@ export function revealed(text: string, { items }: Vault): string {
         remedy: `Ask the author of that line to run any muster command in their folder, and to commit ${layout.vault}.`,
       })
     return isNamed && /[^\w+/=-]/.test(value) ? JSON.stringify(value) : value
+  })
+}
+
+/** Changes of the shared file for their reviewer: with the commands and other hidden values, unless they look like secrets. */
+export function withCommands(changes: string, site: SiteFolder, vaults: readonly Vault[]): string {
+  if (!changes.includes('<secret:')) return changes
+  const vault = vaults.reduce((all, each) => merged(all, each))
+  const recognised = new Map<string, boolean>()
+  for (const text of [site.local().sharedConfig ?? '', site.text(layout.sharedConfig) ?? ''])
+    hideValues(
+      orElse(() => revealed(text, vault), ''),
+      (written, _, isRecognised) => {
+        recognised.set(written, isRecognised || recognised.get(written) === true)
+        return ''
+      },
+    )
+  return revealValues(changes, (name) => {
+    const written = vault.items[`value/${name}`]?.value ?? ''
+    return recognised.get(written) === false
+      ? written.split('\n').map(printable).join('\n')
+      : `<secret:${name}>`
   })
 }
 

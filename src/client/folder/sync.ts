@@ -6,7 +6,7 @@ import { withKeyFiles, writeKeyFiles } from './keys.ts'
 import { type KeyHolder, keysAtHand, type Pulled, readPulled } from './pulled-vault.ts'
 import { noteCommits, noteTexts } from './seen.ts'
 import type { Vault } from './settings.ts'
-import { hidden, updateOwnConfig } from './shared-config.ts'
+import { hidden, updateOwnConfig, withCommands } from './shared-config.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 import { ownConfig } from './tokens.ts'
 import { digestOf, merged, operatorsOf, sealVault, shortKeys } from './vault.ts'
@@ -16,6 +16,8 @@ import { digestOf, merged, operatorsOf, sealVault, shortKeys } from './vault.ts'
 
 export interface SyncUser extends KeyHolder {
   readonly print: (line: string) => void
+  /** What is printed goes to a person, and into no log. */
+  readonly isAtTerminal: boolean
   /** Shows changes, and throws unless the owner accepts them. */
   readonly consent: (text: string) => Promise<void>
 }
@@ -30,7 +32,9 @@ export function syncFolder(site: SiteFolder, user: SyncUser): Promise<void> {
     const shared = [layout.sharedConfig, layout.vault, layout.apps]
     const commits = incoming.isInGit ? commitsAfter(directory, commit, shared) : []
     const pulled = await readPulled(site, commits, user)
-    const text = incoming.text + (pulled?.text ?? '')
+    const vaults = [site.local().vault, pulled?.vault].filter((each) => each !== undefined)
+    const changes = user.isAtTerminal ? withCommands(incoming.text, site, vaults) : incoming.text
+    const text = changes + (pulled?.text ?? '')
     if (incoming.needsConsent || pulled?.needsConsent) await user.consent(text)
     else if (text !== '') user.print(text.trimEnd())
     await unlessReadOnly(async () => {
@@ -38,11 +42,18 @@ export function syncFolder(site: SiteFolder, user: SyncUser): Promise<void> {
       await site.changeLocal(incoming.accepted)
     })
     await exchange(site, user, pulled)
+    await user.kept.keepOperatorKey(site).catch((error: unknown) => warnOfCopy(user, error))
     await unlessReadOnly(async () => {
       await noteTexts(site)
       await noteCommits(site, commits)
     })
   })
+}
+
+function warnOfCopy({ print, kept }: SyncUser, error: unknown): void {
+  print(
+    `warning: ${kept.directory} has no copy of the keys that \`git clean\` would delete. ${messageOf(error)}`,
+  )
 }
 
 /** A read-only folder works as long as Git brings nothing new. */
@@ -99,6 +110,7 @@ async function publish(site: SiteFolder, vault: Vault, user: SyncUser): Promise<
     const [key] = await keysAtHand(user, (publicKey) => operators.includes(publicKey))
     if (key === undefined) throw new Error(`None of the operator keys of ${layout.vault} is at hand.`)
     const sealed = await sealVault(vault, await key())
+    await user.kept.keepVault(site, vault.id, sealed).catch((error: unknown) => warnOfCopy(user, error))
     await site.write('vault', sealed)
     await noteSealed(site, { file: digestOf(sealed), items: digestOf(vault.items) })
     written.push(`${layout.vault}, for the operator keys ${shortKeys(operators)}`)

@@ -12,7 +12,7 @@ import { validateConfig } from '../validate-config.ts'
 import type { AddOn } from './add-on.ts'
 import { appFiles } from './app-files.ts'
 import { takeBundles } from './bundles.ts'
-import { checkRepeatedSecrets, checkScripts } from './hazards.ts'
+import { checkScripts } from './hazards.ts'
 import { type NamedFile, splitByMachine, type SplitFiles } from './machines.ts'
 import { merged } from './merge.ts'
 import { Notes } from './notes.ts'
@@ -36,7 +36,6 @@ export class Conversion {
   readonly hasLogin: boolean
   readonly isEncrypted: boolean
   readonly #notes = new Notes()
-  readonly #secrets: string[] = []
   readonly #report: Report
   readonly #onError: (error: Diagnostic) => void
   readonly #split: SplitFiles
@@ -63,7 +62,6 @@ export class Conversion {
       const file = withoutEmptyTexts(root)
       checkEmptyValues(file, [file], errorsOf(this.#report))
     }
-    checkRepeatedSecrets(rest, this.#secrets, this.#report)
     const { machine } = this.#validateAll(rest, errorsOf(this.#report))
     this.hasLogin =
       keyListsOf(machine).some(({ keys }) => keys.length > 0) || usersWithPassword(machine).length > 0
@@ -99,7 +97,6 @@ export class Conversion {
       return treeOf({})
     }
     hideSecrets(root, report)
-    hideSecrets(root, { hide: (secret) => void this.#secrets.push(secret) })
     if (valueAt(root, 'sops.mac') !== undefined)
       report.error(
         root.entries.get('sops')!.at,

@@ -1,7 +1,6 @@
 import type { Report } from '../../config/diagnostics.ts'
-import { hideValues } from '../../config/index.ts'
 import { type Located, type LocatedMap, toPlain } from '../../config/positions.ts'
-import { valuesIn, yamlOf } from './tree.ts'
+import { valuesIn } from './tree.ts'
 
 const ofKairos =
   /\/oem\b|\bCOS_[A-Z]+|\bkairos-agent\b|\/etc\/kairos-release|\brd\.(immucore|cos)\b|\bconfig_url=/
@@ -38,25 +37,5 @@ export function checkScripts(root: LocatedMap, report: Report): void {
     else if (formatsDisk(text))
       report.warning(at, key, 'may format a disk, also on a machine that only boots the ISO', instead)
     else if (missing !== undefined) report.warning(at, key, `uses ${missing}, which only Kairos has`)
-  }
-}
-
-/** A shorter secret, such as the password `kairos`, is also a usual word. */
-const tellingLength = 12
-
-/** Refuses a value that repeats a secret where the site folder would not hide it from Git. */
-export function checkRepeatedSecrets(root: LocatedMap, secrets: readonly string[], report: Report): void {
-  const inGit = hideValues(yamlOf(root), () => '')
-  const exposed = secrets.filter((each) => each.length >= tellingLength && inGit.includes(each))
-  for (const { key, at, value } of valuesIn(root)) {
-    if (value.kind !== 'scalar' || !/^(runcmd|bootcmd)\.|\.(commands|args)\.|\.(if|url)$|_cmdline$/.test(key))
-      continue
-    if (exposed.some((each) => value.text.includes(each)))
-      report.error(
-        at,
-        key,
-        'repeats a token or password, which would end up in Git',
-        'Read it from a file in `write_files`, whose content is kept out of Git.',
-      )
   }
 }
