@@ -41,7 +41,7 @@ const examples = readdirSync('examples').filter((name) => name !== 'README.md')
 const files = readdirSync('examples', { recursive: true, withFileTypes: true })
   .filter((entry) => !entry.isDirectory())
   .map(({ parentPath, name }) => join(parentPath, name))
-const images = files.flatMap((path) => read(path).match(/(?<=\bimage: )\S+/g) ?? [])
+const images = [...new Set(files.flatMap((path) => read(path).match(/(?<=\bimage: )\S+/g) ?? []))]
 
 const hub = 'registry-1.docker.io'
 const home = mkdtempSync(join(tmpdir(), 'muster-examples-'))
@@ -121,6 +121,7 @@ it.each(examples)('%s: the README leads to an ISO', { timeout: 240_000 * timeFac
     .map(([, block]) => block)
     .join('')
     .replaceAll('registry.example.com', registry.host)
+    .replace(/^cd berlin$/m, '$&; sed -i s/REPLACE_ME/berlin/ site.yaml')
   const script = `muster() { "${process.execPath}" "${bundled(commandSource)}" "$@"; }\n${commands}`
   const { stdout, stderr } = await promisify(execFile)('bash', ['--norc', '-euo', 'pipefail', '-c', script], {
     cwd,

@@ -14,6 +14,7 @@ identical on every machine:
 #cloud-config
 muster:
   token: muster2-…
+  voucher: muster-voucher1-…
   bootstrap:
     expect: 5
 \`\`\`
@@ -47,8 +48,9 @@ If you tell muster how many machines to expect, no network failure can split the
 | \`single: true\` | this machine | there is only one; same as \`expect: 1\` |
 | \`auto: true\` | all discovered machines (at least three), after a quiet period | it is not guaranteed: groups that cannot reach each other for that long bootstrap separate clusters |
 
-The default is \`auto\`, unless the files or the token set a mode. The mode matters only until the cluster is bootstrapped;
-any number of machines can join later.
+A machine bootstraps a cluster only if the files or the token set a mode, and the files have \`voucher\` or \`admission\`.
+Otherwise it only joins. A file with Kairos' \`p2p.network_token\` means \`auto\` and \`open\`. The mode matters only until the
+cluster is bootstrapped; any number of machines can join later.
 
 ## Keys under \`muster:\`
 

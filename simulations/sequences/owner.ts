@@ -21,6 +21,8 @@ export interface Command {
   /** Default: any node. */
   readonly on?: Machine
   readonly change: Change
+  /** What an interruption may leave, for a command that signs two requests. */
+  readonly firstHalf?: Change
   /** It may refuse, and then changes nothing. */
   readonly mayRefuse?: boolean
   /** The site is broken until it has taken effect, so the owner insists. */
@@ -119,6 +121,11 @@ export class Owner {
     const change = { ...command.change, ...(exit === 0 && printed !== undefined && { token: printed }) }
     if (exit === 0 || !isExcused) return this.expect([change], on)
     await this.site.quietFor(command.delayMs ?? 8_000)
+    if (command.firstHalf !== undefined) {
+      const before = this.beliefs
+      await this.expect([change, command.firstHalf, {}], on)
+      return differences(this.beliefs, before, []).length > 0
+    }
     if (broken === undefined) return this.expect([change, {}], on)
     // A worker has no objects of its own to compare.
     const untouched: Change = { ...broken, objects: unknown }

@@ -7,7 +7,8 @@ import { ClusterNode } from '../core/node.ts'
 import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
 import { errorText } from '../errors/index.ts'
 import type { Uses } from './runtime/feature.ts'
-import { bootstrapOf, specOf } from './token-config.ts'
+import { bootstrapOf, missingForBootstrap, specOf } from './token-config.ts'
+import { joinDelayMs } from '../config/index.ts'
 
 /** Drivers and cables can take this long after a boot. The agent starts without them. */
 const linksUpWithinMs = 180_000
@@ -30,6 +31,7 @@ export async function createNode(
   // An owner who sets a shorter delay knows that the network is quick.
   const isQuick = config.bootstrapDelayMs > 0 && config.bootstrapDelayMs < heardWithinMs
   const awaitsCable = components.installations !== undefined && !isQuick
+  const delayMs = missingForBootstrap(config, token).length > 0 ? joinDelayMs : config.bootstrapDelayMs
   return new ClusterNode({
     ...components,
     networkId: keys.networkId,
@@ -37,7 +39,7 @@ export async function createNode(
     operatorKey: token.operatorKey,
     bootstrap: bootstrapOf(config, token),
     isBootstrapInToken: token.bootstrap !== undefined,
-    bootstrapDelayMs: Math.max(config.bootstrapDelayMs, components.subnetwork?.listenMs ?? 0),
+    bootstrapDelayMs: Math.max(delayMs, components.subnetwork?.listenMs ?? 0),
     listenMs: isQuick ? config.bootstrapDelayMs : heardWithinMs,
     linkWaitMs: awaitsCable ? cabledWithinMs : Math.max(0, linksUpWithinMs - uptime() * 1_000),
     ignoredNetworkId: components.subnetwork?.ignored,

@@ -27,6 +27,21 @@ export function bootstrapOf(config: AgentConfig, token: NetworkToken): Bootstrap
   return token.bootstrap ?? config.bootstrap ?? { mode: 'auto' }
 }
 
+/**
+ * The keys without which a machine only joins: no cluster relies on timing, or admits everybody, unless its owner has said
+ * so. A file of Kairos says both, and without an operator key there is nobody who could admit.
+ */
+export function missingForBootstrap(
+  { bootstrap, saidBy }: AgentConfig,
+  token: NetworkToken,
+): readonly ('bootstrap' | 'admission')[] {
+  if (saidBy.token?.startsWith('p2p.') === true) return []
+  return [
+    ...((token.bootstrap ?? bootstrap) === undefined ? (['bootstrap'] as const) : []),
+    ...(saidBy.admission === undefined && token.operatorKey !== 'none' ? (['admission'] as const) : []),
+  ]
+}
+
 /** The spec to bootstrap the cluster with. The token only fills in what the configuration omits. */
 export function specOf({ spec, saidBy }: AgentConfig, token: NetworkToken): ClusterSpec {
   return {

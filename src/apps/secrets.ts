@@ -1,4 +1,6 @@
+import { hkdfSync } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
+import { bech32 } from '@scure/base'
 import { armor, Decrypter, Encrypter, identityToRecipient } from 'age-encryption'
 import { orElse } from '../core/model/or-else.ts'
 import { refused } from './release.ts'
@@ -38,10 +40,16 @@ function mapValues<From, To>(
   return Object.fromEntries(Object.entries(all).map(([name, each]) => [name, map(each)]))
 }
 
+/** The key on a site's ISOs. It follows from the applications' key, and reveals nothing of it. */
+export function mediaKeyOf(key: string): string {
+  const secret = new Uint8Array(hkdfSync('sha256', key, '', 'muster/media-key/1', 32))
+  return bech32.encodeFromBytes('AGE-SECRET-KEY-', secret).toUpperCase()
+}
+
 /** An age file in ASCII, with the secrets in JSON. */
-export async function sealSecrets(secrets: AppSecrets, key: string): Promise<string> {
+export async function sealSecrets(secrets: AppSecrets, ...keys: readonly string[]): Promise<string> {
   const encrypter = new Encrypter()
-  encrypter.addRecipient(await identityToRecipient(key))
+  for (const key of keys) encrypter.addRecipient(await identityToRecipient(key))
   return armor.encode(await encrypter.encrypt(JSON.stringify(mapValues(secrets, stored))))
 }
 
@@ -56,7 +64,7 @@ export async function openSecrets(sealed: string, keys: readonly string[]): Prom
     return mapValues(JSON.parse(plain.toString()) as Record<string, Texts>, unstored)
   } catch {
     throw refused(
-      "the key that opens its secrets is missing. It is the site folder's secrets/apps.key, which `muster app apply` and the ISO pass on, but not a stick",
+      "the key that opens its secrets is missing. It is the site folder's secrets/apps.key, which `muster app apply` passes on, but not a stick",
     )
   }
 }

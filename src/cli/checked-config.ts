@@ -36,10 +36,29 @@ export async function requireValid(
   if (errors.length > 0) throw new MusterError('ERR_CONFIG_INVALID', { count: errors.length })
 }
 
-/** The configuration for install media. In the folder of a site that runs, its machines only join. Throws ERR_SITE_PENDING too. */
-export async function mediaConfig({ site, terminal }: Invocation, path: string): Promise<string> {
+/**
+ * The configuration for install media. In the folder of a site that runs, its machines only join. Throws what `forMedia` throws, too.
+ * @param output where the media are written
+ */
+export async function mediaConfig(
+  { site, terminal }: Invocation,
+  path: string,
+  output?: string,
+): Promise<string> {
   const text = await checkedConfig(path, terminal)
-  return site === undefined ? text : (await import('./site-updates.ts')).forMedia(site, text, terminal)
+  const config = site
+    ? await (await import('./site-updates.ts')).forMedia(site, text, terminal, output)
+    : text
+  if (config === text) await tellIfJoinOnly(text, terminal)
+  return config
+}
+
+async function tellIfJoinOnly(text: string, { stderr }: Terminal): Promise<void> {
+  const { missingForBootstrap, tokenOf } = await import('../agent/token-config.ts')
+  const { config } = (await import('../config/index.ts')).readConfig([{ path: '', text }])
+  const keys = { bootstrap: '`muster.bootstrap`', admission: '`muster.voucher` or `muster.admission`' }
+  for (const key of config?.token ? missingForBootstrap(config, tokenOf(config.token)) : [])
+    stderr.write(`Without ${keys[key]}, these machines only join, and never bootstrap a cluster.\n`)
 }
 
 /** Puts a configuration into an ISO. Applications come with the key to their site's secrets, so another site gets none. */

@@ -89,6 +89,8 @@ export interface Command {
   readonly isPerNode?: true
   /** It may remove an operator key, which a site folder must follow. */
   readonly removesKeys?: true
+  /** Its words name nodes that are not trusted, so a site folder asks another one. */
+  readonly distrustsNodes?: true
   /** It reads the site folder, although it needs no agent and takes no default from there. */
   readonly usesSite?: true
   /** It decides itself what to take from Git, so the folder is not synchronised for it. */

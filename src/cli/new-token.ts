@@ -1,5 +1,5 @@
 import { appendFile, rm } from 'node:fs/promises'
-import type { RequestOptions } from '../client/types.ts'
+import type { ClientEvent, RequestOptions } from '../client/types.ts'
 import { optionsOf } from './agent-access.ts'
 import type { Invocation } from './command.ts'
 
@@ -12,14 +12,22 @@ export async function printingNewToken<T>(
   run: (options: RequestOptions) => Promise<T>,
 ): Promise<T> {
   const { flags, terminal, site } = invocation
-  const copy = `${flags.text('operator-key')}.new-tokens`
+  const key = flags.text('operator-key')
+  const copy = `${key}.new-tokens`
   let isSaved = false
+  const banned: string[] = []
+  const onEvent = (event: ClientEvent): void =>
+    void (event.type === 'banned' && banned.push(event.node.nodeId))
   const onToken = async (token: string): Promise<void> => {
+    // Until the site has the new token, a banned machine could pass for it.
+    if (banned.length > 0)
+      await site?.changeLocal({ banned: [...new Set([...(site.local().banned ?? []), ...banned])] })
     const isNoted =
       site !== undefined && (await (await import('./site-updates.ts')).noteChange(invocation, site, token))
     // The key may be in a read-only place, or a pipe.
     isSaved =
       !isNoted &&
+      key !== undefined &&
       (await appendFile(copy, `${token}\n`, { mode: 0o600, flush: true }).then(
         () => true,
         () => false,
@@ -27,7 +35,7 @@ export async function printingNewToken<T>(
     terminal.stdout.write(`${token}\n`)
   }
   try {
-    const result = await run({ ...optionsOf(invocation), onToken })
+    const result = await run({ ...optionsOf(invocation, onEvent), onToken })
     if (isSaved) await rm(copy, { force: true })
     return result
   } catch (error) {

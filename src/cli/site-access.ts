@@ -70,6 +70,7 @@ async function createSocket(
   return new SiteSocket({
     folder,
     node,
+    avoided: invocation.command.distrustsNodes ? invocation.words : [],
     takesOtherCluster: invocation.command.replacesCluster === true,
     print: (line) => void invocation.terminal.stderr.write(`${line}\n`),
     key: async () => (await readOperatorKey(path)).open(() => sharedPassphraseOf(invocation, path)),

@@ -3,10 +3,16 @@ import { hasCluster, networkOfFolder } from '../client/folder/cluster.ts'
 import { isTokenOf, voucherIn, withNewerVoucher } from '../client/folder/config.ts'
 import { configDigests, noteSeen } from '../client/folder/seen.ts'
 import { layout, type SiteFolder } from '../client/folder/site-folder.ts'
-import { networkOfConfig, readPending, usableConfig, writePending } from '../client/folder/tokens.ts'
+import {
+  isTokenRotated,
+  networkOfConfig,
+  readPending,
+  usableConfig,
+  writePending,
+} from '../client/folder/tokens.ts'
 import { updateFolder } from '../client/folder/update.ts'
 import { joinOnly, withoutJoinDelay } from '../config/index.ts'
-import { messageOf, MusterError } from '../errors/index.ts'
+import { messageOf, MusterError, usage } from '../errors/index.ts'
 import { clientOf, optionsOf } from './agent-access.ts'
 import type { Invocation, Terminal } from './command.ts'
 import { sharedPassphraseOf } from './site-access.ts'
@@ -53,10 +59,20 @@ export async function forFolder(site: SiteFolder, text: string): Promise<string>
   return withNewerVoucher(site, withoutJoinDelay(text))
 }
 
-/** A configuration as new machines get it. That of another site stays as it is. Throws ERR_SITE_PENDING. */
-export async function forMedia(site: SiteFolder, text: string, terminal: Terminal): Promise<string> {
+/** A configuration as new machines get it. That of another site stays as it is. Throws ERR_SITE_PENDING, ERR_SITE_TOKEN, ERR_USAGE. */
+export async function forMedia(
+  site: SiteFolder,
+  text: string,
+  terminal: Terminal,
+  output?: string,
+): Promise<string> {
   const network = networkOfConfig(text)
-  if (network !== '' && network !== networkOfFolder(site)) return text
+  if (network !== '' && network !== networkOfFolder(site)) {
+    if (output === undefined || site.stored(output).split('/')[0] !== layout.output) return text
+    throw usage(
+      `the configuration is that of another site, and ${layout.output}/ holds the media of ${site.settings().name}. Run this in that site's folder, or name another place with --out`,
+    )
+  }
   if (network !== '') await checkInstallable(site, terminal)
   if (!hasCluster(site)) return text
   terminal.stderr.write(
@@ -65,10 +81,11 @@ export async function forMedia(site: SiteFolder, text: string, terminal: Termina
   return joinOnly(text)
 }
 
-/** Checks that a machine could join with the folder's configuration. Throws ERR_SITE_PENDING. */
+/** Checks that a machine could join with the folder's configuration. Throws ERR_SITE_PENDING, ERR_SITE_TOKEN. */
 export async function checkInstallable(site: SiteFolder, { stderr }: Terminal): Promise<void> {
   if ((await readPending(site)).isOpen)
     throw new MusterError('ERR_SITE_PENDING', { path: site.path('pending') })
+  if (isTokenRotated(site)) throw new MusterError('ERR_SITE_TOKEN', { path: site.path('config') })
   const { until = Infinity } = voucherIn(usableConfig(site)) ?? {}
   if (until * 1_000 < Date.now())
     stderr.write(

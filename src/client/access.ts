@@ -46,11 +46,12 @@ export async function admit(session: Session, names: readonly string[]): Promise
   return nodes
 }
 
+/** The token is rotated second, so that no node passes the new one to a banned machine. */
 export async function ban(
   session: Session,
   names: readonly string[],
   isForced: boolean,
-): Promise<ChangeResult> {
+): Promise<RotationResult> {
   const { key, current } = await begin(session)
   const { items } = await session.call('GET /v1/members')
   const hint = '`muster get nodes` and `muster access` list the nodes'
@@ -58,6 +59,8 @@ export async function ban(
     namedNode(name, findMember(name, items) ?? findPending(name, current, hint)),
   )
   const ids = nodes.map(({ nodeId }) => nodeId)
+  if (ids.includes(current.self.nodeId))
+    throw usage('a node that is to be banned must not get the new token: ask another one, with --host')
   const addresses = Object.fromEntries(
     ids.map((id) => [id, addressesIn(items.find(({ nodeId }) => nodeId === id)?.endpoints ?? [])]),
   )
@@ -69,17 +72,16 @@ export async function ban(
   await session.submit(await banRequest(key, current, addresses, isForced))
   const isBanned = ({ banned }: AccessResource): boolean =>
     ids.every((id) => banned.some(({ nodeId }) => nodeId === id))
-  const after = await pollAccess(session, isBanned)
-  warnAfterBan(session, nodes, items, (current.inForce ?? current).admission)
-  return { applied: isBanned(after) }
+  await pollAccess(session, isBanned)
+  for (const node of nodes) session.emit({ type: 'banned', node })
+  warnAfterBan(session, nodes, items)
+  return rotate(session, key, await session.call('GET /v1/access')).catch((error: unknown) => {
+    session.warn('token-exposed', 'the ban stands, but the token may still be valid. Repeat the command.')
+    throw error
+  })
 }
 
-function warnAfterBan(
-  session: Session,
-  nodes: readonly NamedNode[],
-  members: readonly MemberItem[],
-  admission: Admission,
-): void {
+function warnAfterBan(session: Session, nodes: readonly NamedNode[], members: readonly MemberItem[]): void {
   for (const { name, nodeId } of nodes)
     if (members.some((one) => one.nodeId === nodeId && one.liveness === 'unknown'))
       session.warn(
@@ -93,14 +95,6 @@ function warnAfterBan(
     session.warn(
       'no-spare-worker',
       'no worker can replace this server, so the cluster may not survive another failure. Add a node soon.',
-    )
-  const secrets = { open: 'the token', voucher: 'the token and possibly a voucher', approve: undefined }[
-    admission
-  ]
-  if (secrets !== undefined)
-    session.warn(
-      'token-exposed',
-      `the banned machine still has ${secrets}, and can rejoin with a new identity. Run \`muster token rotate\` to prevent that.`,
     )
 }
 
@@ -150,8 +144,14 @@ export async function createVoucher(
   return voucher
 }
 
-export async function rotateToken(session: Session): Promise<ChangeResult & { readonly token: string }> {
+type RotationResult = ChangeResult & { readonly token: string }
+
+export async function rotateToken(session: Session): Promise<RotationResult> {
   const { key, current } = await begin(session)
+  return rotate(session, key, current)
+}
+
+async function rotate(session: Session, key: KeyFile, current: AccessResource): Promise<RotationResult> {
   const before = await session.call('GET /v1/token')
   const next = await rotation(key, current, before.token)
   return {

@@ -249,11 +249,11 @@ export class MusterClient {
     return admit(this.#session(options), nodes)
   }
 
-  /** Bans nodes permanently; with `force`, even if the cluster loses quorum. Needs `confirm` for the addresses to block. */
+  /** Bans nodes permanently, and rotates the token; with `force`, even without quorum. Needs `confirm` for their addresses. */
   async ban(
     nodes: readonly string[],
     options: RequestOptions & { readonly force?: boolean } = {},
-  ): Promise<ChangeResult> {
+  ): Promise<ChangeResult & { readonly token: string }> {
     const { ban } = await import('./access.ts')
     return ban(this.#session(options), nodes, options.force ?? false)
   }

@@ -23,6 +23,12 @@ interface OwnFile {
   readonly data: Kubeconfig
 }
 
+/** kubectl refuses an entry that has one of these beside the certificates and the key, so they are removed. */
+const clashing = {
+  cluster: { 'insecure-skip-tls-verify': undefined, 'certificate-authority': undefined },
+  user: { 'client-certificate': undefined, 'client-key': undefined },
+} as const
+
 export interface MergedKubeconfig {
   readonly path: string
   readonly context: string
@@ -60,7 +66,8 @@ export async function mergeKubeconfig(
   const extensions = [{ name: mark, extension: { provider: 'muster' } }]
   if (read === undefined) setFields(target, 'cluster', name, { extensions })
   for (const each of read ? marked : [...marked, { file: target, name }])
-    for (const kind of ['cluster', 'user'] as const) setFields(each.file, kind, each.name, taken(kind))
+    for (const kind of ['cluster', 'user'] as const)
+      setFields(each.file, kind, each.name, { ...clashing[kind], ...taken(kind) })
   // The user may have renamed the context, or given it a namespace.
   const contexts = files.flatMap(({ data }) => data.contexts ?? [])
   const known = contexts
@@ -154,11 +161,16 @@ async function writeOwnFile({ path, text, document }: OwnFile, environment: Envi
     const real = (await unlessMissing(realpath(path))) ?? resolve(dirname(path), link)
     const before = await unlessMissing(stat(real))
     if (before?.isFile() === false) throw new Error('it is not a regular file')
-    // A new file would belong to this user.
-    if (before && before.uid !== (process.getuid?.() ?? before.uid)) {
-      if ((before.mode & 0o007) !== 0) await chmod(real, before.mode & 0o770)
+    const overwrite = async (): Promise<void> => {
+      if ((before!.mode & 0o007) !== 0) await chmod(real, before!.mode & 0o770)
       await writeFile(real, merged, { flush: true })
-    } else await writeDurably(real, merged, 0o600)
+    }
+    // A new file would belong to this user, and none can replace a file that is mounted into a container.
+    if (before && before.uid !== (process.getuid?.() ?? before.uid)) await overwrite()
+    else
+      await writeDurably(real, merged, 0o600).catch((error: unknown) =>
+        isCode(error, 'EBUSY') ? overwrite() : Promise.reject(error),
+      )
     if (before === undefined) giveToSudoUser([real], environment)
   } catch (error) {
     const isLocked = isCode(error, 'EEXIST') && (await exists(lock))

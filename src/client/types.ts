@@ -85,7 +85,7 @@ export type ClientEvent =
   | { readonly type: 'app-progress'; readonly message: string }
   /** The node has accepted the request to leave. */
   | { readonly type: 'leaving'; readonly message: string }
-  | { readonly type: 'admitted'; readonly node: NamedNode }
+  | { readonly type: 'admitted' | 'banned'; readonly node: NamedNode }
   /** What a spec request changes, with secrets hidden. Emitted before it is signed. */
   | { readonly type: 'spec-changes'; readonly changes: readonly SpecChange[] }
   /** What a configuration changes. Emitted before it is uploaded. */

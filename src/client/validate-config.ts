@@ -1,6 +1,6 @@
 import { tokenRule } from '../agent/token-config.ts'
 import type { ConfigReading, ConfigSource, Rule, RuleViolation } from '../config/index.ts'
-import { flagValuesRule, readConfig } from '../config/index.ts'
+import { flagValuesRule, placeholdersIn, readConfig } from '../config/index.ts'
 import { loginRule } from '../os/image/login-rule.ts'
 import { machineRule } from '../os/image/machine-rule.ts'
 import { installRule } from '../os/install/install-options.ts'
@@ -42,7 +42,11 @@ export function validateConfig(
   return readConfig(
     sources,
     target === 'agent' ? 'agent' : 'machine',
-    [...rules[target], () => sources.flatMap(sizeFaults), ...more],
+    [
+      ...rules[target],
+      () => sources.flatMap((source) => [...sizeFaults(source), ...placeholdersIn(source.text)]),
+      ...more,
+    ],
     'new',
   )
 }

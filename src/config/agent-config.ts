@@ -79,10 +79,11 @@ export interface AgentConfig {
   readonly saidBy: SetBy
 }
 
-/** For settings that a token can contain too: the key that set them. Undefined: none did, and the default applies. */
+/** The key that set each of these. Undefined: none did, and the token or the default applies. */
 export interface SetBy {
   readonly token: string | undefined
   readonly bootstrap: string | undefined
+  readonly admission: string | undefined
   readonly controlPlane: string | undefined
   readonly ipv4: string | undefined
 }

@@ -120,6 +120,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     saidBy: {
       token: (stated('muster.token', own.token) ?? kairos.token)?.path,
       bootstrap: bootstrap?.path,
+      admission: (stated('muster.admission', own.admission) ?? stated('muster.voucher', own.voucher))?.path,
       controlPlane: controlPlane?.path,
       ipv4: stated('muster.addresses.ipv4', own.addresses?.ipv4)?.path,
     },

@@ -38,12 +38,12 @@ const guards: readonly Guard[] = [
   },
   {
     keys: /^muster\.(admission|voucher)$/,
-    omitted: 'admit every node that has the token',
+    omitted: 'only join a cluster',
     unless: ['muster.admission', 'muster.voucher'],
   },
   {
     keys: /^muster\.bootstrap\.(expect|voters)$/,
-    omitted: 'bootstrap as the token says, or with any nodes that are found',
+    omitted: 'bootstrap as the token says, or not at all',
     unless: ['expect', 'voters', 'single', 'auto'].map((key) => `muster.bootstrap.${key}`),
   },
   { keys: /^muster\.roles$/, omitted: 'allow any role', unless: ['p2p.role'] },

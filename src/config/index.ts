@@ -9,7 +9,14 @@ export type { Diagnostic, RuleViolation } from './diagnostics.ts'
 export { secretKeysIn } from './exposure.ts'
 export { hideValues, revealValues } from './hidden-values.ts'
 export { configSchema } from './json-schema.ts'
-export { configForNewMachine, essenceOf, joinOnly, withoutJoinDelay } from './new-machine.ts'
+export {
+  configForNewMachine,
+  essenceOf,
+  joinDelayMs,
+  joinOnly,
+  withSettings,
+  withoutJoinDelay,
+} from './new-machine.ts'
 export { overlayFaults } from './networks.ts'
 export { peerMultiaddr, relayAddress } from './peers.ts'
 export type { ConfigSource } from './positions.ts'
@@ -30,3 +37,4 @@ export { closest } from './suggest.ts'
 export { renderTemplate } from './template.ts'
 export { dataPathOf, unsupportedK3s } from './k3s-flags.ts'
 export { readSeed } from './seed/read-seed.ts'
+export { placeholderMessage, placeholdersIn } from './placeholders.ts'

@@ -1,6 +1,7 @@
 import { type Document, isMap, parseAllDocuments, parseDocument } from 'yaml'
 import { canonicalJson } from '../core/model/json.ts'
 import { tokenKeys } from './read.ts'
+import { durationMs } from './schema/fields.ts'
 
 export interface NewMachine {
   readonly token: string
@@ -11,6 +12,7 @@ export interface NewMachine {
 
 /** A machine that cannot hear its cluster must not bootstrap another. Every release reads this, and waits for ten years. */
 const joinDelay = '87600h'
+export const joinDelayMs: number = durationMs(joinDelay)
 
 /** What nodes before 0.5.0 write. */
 const formerJoinDelay = '1h'
@@ -61,13 +63,19 @@ function setIn(document: Document, path: readonly string[], value: string): void
   document.setIn(path, value)
 }
 
-/** A valid file for machines that only join. */
-export function joinOnly(text: string): string {
+/** A file with these values, each at its dotted key. */
+export function withSettings(text: string, settings: Readonly<Record<string, string>>): string {
   const documents = parseAllDocuments(text, { schema: 'failsafe' })
   // A later document wins.
   const last = documents.findLast(({ contents }) => isMap(contents))
-  if (last !== undefined) setIn(last, ['muster', 'bootstrap', 'delay'], joinDelay)
+  for (const [key, value] of Object.entries(settings))
+    if (last !== undefined) setIn(last, key.split('.'), value)
   return documents.map((document) => document.toString({ lineWidth: 0 })).join('')
+}
+
+/** A valid file for machines that only join. */
+export function joinOnly(text: string): string {
+  return withSettings(text, { 'muster.bootstrap.delay': joinDelay })
 }
 
 /** Such a file for a new site, whose machines have no cluster to wait for. */

@@ -16,6 +16,8 @@ export interface Operator {
   /** Shows a text, and asks whether to sign. */
   readonly ask: (text: string) => Promise<boolean>
   readonly tell: (line: string) => void
+  /** Runs a request that replaces the token, and saves the new one. */
+  readonly withNewToken: <Result>(request: (options: RequestOptions) => Promise<Result>) => Promise<Result>
 }
 
 /** How long to wait for the plan that has an admitted machine. */
@@ -108,7 +110,14 @@ export class Signer {
           ...addresses.map((one) => `blocks ${one}`),
         ])
         this.#approved = addresses
-        return (await client.ban([node.nodeId], options)).applied ? `${name} is banned.` : accepted
+        const result = await this.#operator.withNewToken(({ onEvent, onToken }) =>
+          client.ban([node.nodeId], {
+            ...options,
+            onToken,
+            onEvent: (event) => (event.type === 'banned' ? onEvent : options.onEvent)?.(event),
+          }),
+        )
+        return `${name} is banned. ${result.applied ? 'The token is rotated, so make new install media.' : 'The rotation of the token is pending.'}`
       }
     }
   }

@@ -247,7 +247,7 @@ const catalogue = {
   },
   ERR_SITE_TOKEN: {
     message: 'The token in {path} was rotated.',
-    hint: 'Replace it with the current one, which `muster --host admin@ADDRESS token show` prints.',
+    hint: 'Run `git pull`, or fetch the current one with `muster --host admin@ADDRESS token show`.',
     exitCode: 1,
   },
   ERR_ERASE: {

@@ -25,7 +25,7 @@ export function shortListening(expect: number): string {
 export function labCloudConfig(values: CloudConfigValues): string {
   const discovery = values.mdns ? '' : '  discovery:\n    mdns: false\n    beacon: false\n'
   const peers = values.peers.length === 0 ? '' : `  peers: [${values.peers.join(', ')}]\n`
-  const { admission, voucher } = values
+  const { voucher, admission = voucher === undefined ? 'open' : undefined } = values
   const access = Object.entries({ admission, voucher }).flatMap(([key, value]) =>
     value === undefined ? [] : [`  ${key}: ${value}\n`],
   )

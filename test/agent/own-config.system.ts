@@ -18,7 +18,7 @@ import { timeFactor } from '../support/time-factor.ts'
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
 const { token } = newNetwork({ name: 'test' })
 const textOf = (port: number): string =>
-  `muster: {token: ${token}, bootstrap: {single: true, delay: 10s}, listen: {port: ${port}}, k3s: {enabled: false}}\n`
+  `muster: {token: ${token}, admission: open, bootstrap: {single: true, delay: 10s}, listen: {port: ${port}}, k3s: {enabled: false}}\n`
 const listener = `require('node:net').createServer().listen(4720, '::', () => console.log('{}'))`
 
 it('knows the token that a rollout brought, and that of the replaced file if it is of the same network', async () => {

@@ -23,13 +23,13 @@ function port(methods: Readonly<Record<string | symbol, unknown>> = {}): never {
 }
 
 /** A witness that waits for other nodes. Each of its starts has a time of its own. */
-function witness(names = port()) {
+function witness(names = port(), more = '') {
   const root = mkdtempSync(join(tmpdir(), 'muster-agent-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   const path = join(root, 'site.yaml')
   writeFileSync(
     path,
-    `#cloud-config\nmuster: {token: ${newNetwork({ name: 'test' }).token}, roles: [witness]}`,
+    `#cloud-config\nmuster: {token: ${newNetwork({ name: 'test' }).token}, roles: [witness], ${more}}`,
     { mode: 0o600 },
   )
   const identity = identityFromSeed(generateSeed())
@@ -135,5 +135,19 @@ it('`muster why` names a controller that hangs, and the agent stops without it',
   )
   stop.abort()
   await time.pass(1_000)
+  await ended
+})
+
+it.each([
+  ['', true],
+  ['admission: open', true],
+  ['bootstrap: {expect: 3}', true],
+  ['admission: open, bootstrap: {auto: true}', false],
+])('with %j, it only joins: %s', async (more, onlyJoins) => {
+  const { started, socket, stop, ended } = witness(port(), more)
+  await (await started(1)).time.pass(5_000)
+  const { items } = await callRoute(socket, 'GET /v1/why')
+  expect(items.join().includes('only joins'), items.join()).toBe(onlyJoins)
+  stop.abort()
   await ended
 })

@@ -4,13 +4,14 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { startSharing } from '../../src/client/folder/share.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
-import { fingerprint } from '../../src/client/admission.ts'
+import { fingerprint, secretDigest } from '../../src/client/admission.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import type { AccessResource, SignedRequestBody } from '../../src/api/resources.ts'
 import { decodeStrict } from '../../src/core/model/codec.ts'
 import type { Statement } from '../../src/core/model/statement.ts'
 import { signedStatementCodec } from '../../src/core/model/wire.ts'
 import { FakeAgent, muster } from './fake-agent.ts'
+import { tokenOf } from '../../src/components/keys.ts'
 
 const { token, operatorKey } = newNetwork({ name: 'site' })
 const idOf = (name: string): string => `12D3KooW${name.padStart(44, 'a')}`
@@ -139,23 +140,25 @@ Check that the machine's console shows the same fingerprint, then run \`muster n
   })
 })
 
-describe('a ban', () => {
-  it.each([
-    ['open', 'has the token, and can rejoin'],
-    ['voucher', 'has the token and possibly a voucher, and can rejoin'],
-  ] as const)('says what a thief can still do where admission is %s', async (admission, warning) => {
+it.each(['open', 'voucher', 'approve'] as const)(
+  'a ban ends the token where admission is %s',
+  async (admission) => {
     access = { ...access, admission }
-    const { code, stderr } = await sign('node', 'ban', 'h2')
-    expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('h2: banned\n') })
-    expect(stderr).toContain(warning)
-    expect(stderr).toContain('Run `muster token rotate`')
-    expect(orders()).toMatchObject([{ kind: 'ban', subjects: [idOf('h2')] }])
-  })
+    const { code, stdout, stderr } = await sign('node', 'ban', 'h2', idOf('h3'))
+    expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining(': banned\n') })
+    expect(orders()).toMatchObject([
+      { kind: 'ban', subjects: [idOf('h2'), idOf('h3')].toSorted() },
+      {
+        kind: 'access',
+        secret: secretDigest(tokenOf(stdout.trim())),
+        revokes: { secrets: [secretDigest(tokenOf(token))] },
+      },
+    ])
+  },
+)
 
-  it('is enough where the operator lets each machine in', async () => {
-    access = { ...access, admission: 'approve' }
-    expect(await sign('node', 'ban', 'h2', 'h1')).toMatchObject({ code: 0, stderr: 'h2, h1: banned\n' })
-  })
+it('a ban is not sent to the node that it names', async () => {
+  expect([(await sign('node', 'ban', 'h2', 'h1')).code, orders()]).toEqual([2, []])
 })
 
 describe('admission', () => {
@@ -304,7 +307,7 @@ describe('one command after another', () => {
       '/v1/order': { accepted: true },
     })
     expect((await sign('node', 'ban', 'h2', 'h3')).stderr).toMatch(
-      /has not heard from h3 .* no address to block.*h2, h3: banned/s,
+      /has not heard from h3 .* no address to block/s,
     )
     expect(orders()).toMatchObject([{ addresses: { [idOf('h2')]: ['192.0.2.2'] } }])
   })

@@ -9,6 +9,9 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -21,6 +24,7 @@ import { newNetwork } from '../../src/client/operator.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { tokensOf, usableConfig, writePending } from '../../src/client/folder/tokens.ts'
 import { FakeAgent, muster, type Ran } from './fake-agent.ts'
+import { sshKey } from './sites.ts'
 
 let directory: string
 let site: SiteFolder
@@ -31,7 +35,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }))
 
 const init = (...flags: readonly string[]): Promise<Ran> =>
-  muster(['init', site.directory, '--machines', '3', '--ssh-key', 'github:NAME', ...flags])
+  muster(['init', site.directory, '--machines', '3', '--ssh-key', sshKey, ...flags])
 const inFolder = (...words: readonly string[]): Promise<Ran> => muster(words, { MUSTER_SITE: site.directory })
 const read = (path: string): string => readFileSync(path, 'utf8')
 
@@ -49,6 +53,15 @@ it('makes private files, and by default erases nothing and has k3s', async () =>
   expect(read(site.path('config'))).not.toContain('wipe')
   expect(SiteFolder.around(join(site.directory, 'secrets'))).toEqual(site)
   expect(SiteFolder.around(directory)).toBeUndefined()
+})
+
+it("pins an account's keys, and takes no placeholder", async () => {
+  await using server = createServer((_, response) => response.end(`${sshKey} today\n`)).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  expect((await init('--ssh-key', 'github:NAME')).stderr).toContain('has the placeholder NAME')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/owner.keys`
+  expect((await init('--ssh-key', url)).stderr).toContain(`may log in:\n  ${sshKey} today`)
+  expect(read(site.path('config'))).toMatch(/^(?![^]*owner\.keys)[^]* today"/)
 })
 
 it('asks its questions, and repeats one whose answer is unclear', async () => {

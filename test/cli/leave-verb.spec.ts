@@ -63,8 +63,14 @@ it('a machine goes on leaving when the wait is over, or was ended, and that is s
   agent.answer({ '/v1/leave': accepted, '/v1/status': departed('false') })
   const late = await agent.run('node', 'leave', '--timeout', '1ms')
   expect(late).toMatchObject({ code: 3, stderr: expect.stringContaining(goesOn) })
-  const ended = AbortSignal.timeout(200)
-  const stopped = await muster(['node', 'leave'], { MUSTER_SOCKET: agent.socket }, '', ended)
+  const [ended, { onRequest }] = [new AbortController(), agent]
+  let isLeaving = false
+  agent.onRequest = (request, response) => {
+    if (isLeaving) ended.abort()
+    isLeaving ||= request.url === '/v1/leave'
+    return onRequest(request, response)
+  }
+  const stopped = await muster(['node', 'leave'], { MUSTER_SOCKET: agent.socket }, '', ended.signal)
   expect(stopped).toMatchObject({ code: 1, stderr: expect.stringContaining(goesOn) })
 })
 

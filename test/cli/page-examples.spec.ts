@@ -1,10 +1,11 @@
 // Proves that the configuration examples of the manual pass `muster config validate` without a warning, each next to
 // the file that `muster config init` writes.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { muster } from './fake-agent.ts'
+import { sshKey } from './sites.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'muster-examples-'))
 const site = join(directory, 'site.yaml')
@@ -16,12 +17,12 @@ function examplesOf(page: string): readonly string[] {
 
 function validate(yaml: string, ...others: readonly string[]): ReturnType<typeof muster> {
   const path = join(directory, 'example.yaml')
-  writeFileSync(path, yaml, { mode: 0o600 })
+  writeFileSync(path, yaml.replaceAll('ssh-ed25519 AAAA…', sshKey), { mode: 0o600 })
   return muster(['config', 'validate', ...others, path])
 }
 
 beforeAll(async () => {
-  const answers = ['--machines', '5', '--with', 'iso', '--ssh-key', 'github:NAME']
+  const answers = ['--machines', '5', '--with', 'iso', '--ssh-key', sshKey]
   const { code, stderr } = await muster([
     'config',
     'init',
@@ -44,8 +45,23 @@ it.each(['docs/guides/manifests.md', 'docs/guides/machine.md', 'docs/guides/kube
   },
 )
 
-it('README.md, with a real token', async () => {
-  const [token = ''] = /muster\d-\S+/.exec(readFileSync(site, 'utf8')) ?? []
+it('README.md, with a real token and voucher', async () => {
+  const real = (_: string, start: string): string =>
+    RegExp(`${start}\\S+`).exec(readFileSync(site, 'utf8'))![0]
   const [yaml = ''] = examplesOf('README.md')
-  expect(await validate(yaml.replace('muster2-…', token))).toMatchObject({ code: 0, stdout: '' })
+  expect(await validate(yaml.replaceAll(/(muster\S*-)…/g, real))).toMatchObject({ code: 0, stdout: '' })
+})
+
+it('no credential of the manual or of an example works as it is written', async () => {
+  const credential = /^.*\b(?:ssh_authorized_keys|token|voucher|passwd|\w*access_key\w*): +(?!#).*$/gm
+  const yamls = [
+    ...globSync(['README.md', 'docs/**/*.md']).flatMap(examplesOf),
+    ...globSync('examples/*/site.yaml').map((path) => readFileSync(path, 'utf8')),
+    'users: [{name: admin, ssh_authorized_keys: ["github:NAME"]}]',
+  ].filter((yaml) => yaml.match(credential))
+  expect(yamls.length).toBeGreaterThan(4)
+  for (const yaml of yamls) {
+    writeFileSync(join(directory, 'example.yaml'), yaml, { mode: 0o600 })
+    expect((await muster(['config', 'validate', site, join(directory, 'example.yaml')])).code, yaml).toBe(4)
+  }
 })

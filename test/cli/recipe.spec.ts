@@ -1,8 +1,10 @@
 // Proves that the next ISO of a site folder is the last one plus what has changed.
-import { copyFileSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
+import { copyFileSync, globSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
+import { openSecrets } from '../../src/apps/secrets.ts'
+import { noteRotated } from '../../src/client/folder/tokens.ts'
 import { stepOf } from '../../src/cli/iso/recipe.ts'
 import { FlagValues, type Invocation } from '../../src/cli/command.ts'
 import { isoCommand } from '../../src/cli/commands/iso.ts'
@@ -13,7 +15,7 @@ import type { ImageManifest } from '../../src/os/model/manifest.ts'
 import { readUki } from '../../src/os/model/uki.ts'
 import { rebuildEntry } from '../../src/os/netboot/entry-recipes.ts'
 import { smallBase } from '../support/small-base.ts'
-import { Copy } from './sites.ts'
+import { Copy, takeApplications } from './sites.ts'
 
 let home: string
 let site: Copy
@@ -40,6 +42,48 @@ it('keeps each application until it is replaced or forgotten, also in a folder t
     false,
     '1.0.0',
   ])
+})
+
+it('has the release that the site runs, or none if that is not on this computer', async () => {
+  await site.must('iso', '--app', await site.addRelease('first'))
+  const node = await site.start()
+  onTestFinished(() => node.agent.close())
+  takeApplications(node)
+  await site.must('app', 'apply', await site.addRelease('second', '1.2.0'), '--socket', node.agent.socket)
+  expect(await site.must('iso')).toMatch(/applications: \S+hello-1.2.0.app\n/)
+  await site.folder.changeSettings({ cluster: 'c0ffee' })
+  rmSync(site.at('out/hello-1.2.0.app'))
+  expect(await site.must('iso')).toContain('new machines get hello from the site')
+  expect(site.folder.settings().image?.apps).toEqual({ hello: 'out/hello-1.2.0.app' })
+})
+
+it("an ISO's key opens what is on media, and nothing else in the folder", async () => {
+  await site.must('iso', '--app', await site.addRelease('first'))
+  const keys = site.read('out/muster.iso').match(/AGE-SECRET-KEY-1\w{58}/g)!
+  site.write('stick/empty', '')
+  await site.must('stick', site.at('stick'), '--app', await site.addRelease('later', '2.0.0'))
+  const opened: string[] = []
+  for (const name of globSync('**', { cwd: site.at('.') }).filter((each) => statSync(site.at(each)).isFile()))
+    for (const [sealed] of site
+      .read(name)
+      .replaceAll('\\n', '\n')
+      .matchAll(/-----BEGIN AGE[^]*?END AGE.*\n/g))
+      await openSecrets(sealed, keys).then(
+        () => opened.push(name.split('/')[0]!),
+        () => undefined,
+      )
+  expect(new Set(opened)).toEqual(new Set(['out', 'secrets', 'stick']))
+})
+
+it("never puts another site's configuration, or a rotated token, on its media", async () => {
+  await site.must('iso')
+  const [before, depot] = [site.read('out/muster.iso'), await Copy.init(join(home, 'depot'))]
+  const writers = [['iso'], ['image', 'build'], ['image', 'inject', site.at('out/muster.iso')]]
+  for (const words of writers)
+    expect((await site.run(...words, '--config', depot.at('site.yaml'))).stderr).toContain('another site')
+  await noteRotated(site.folder, true)
+  for (const words of writers) expect((await site.run(...words)).stderr).toContain('ERR_SITE_TOKEN')
+  expect(site.read('out/muster.iso') === before).toBe(true)
 })
 
 it('goes back to an older base only when told, and under a higher version', async () => {
@@ -86,8 +130,12 @@ it('gives a root of one block the hash tree by which a machine finds its slot', 
 
 it('makes an ISO for each architecture, from its own base', async () => {
   await site.must('iso')
-  renameSync(await smallBase(site.at('.'), { architecture: 'aarch64' }), site.at('arm.base'))
+  renameSync(
+    await smallBase(site.at('.'), { architecture: 'aarch64', version: '0.9.0' }),
+    site.at('arm.base'),
+  )
   await site.must('iso', '--arch', 'arm64', '--base', site.at('arm.base'))
+  await site.must('iso')
   await site.must('iso', '--image-version', '3')
   expect([manifest(), manifest('out/arm64/muster.iso')]).toMatchObject([
     { architecture: 'x86_64', version: '3' },

@@ -125,11 +125,15 @@ it('a passphrase also protects the copy of a key', async () => {
 })
 
 it.each([[[]], [['-c', 'core.autocrlf=true']]])('a clone %j and a key make the same ISO', async (flags) => {
+  await owner.must('iso', '--app', owner.at('out/hello-1.0.0.app'))
   const clone = await colleague(...flags)
   expect([...keysOf(clone), clone.read('site.yaml')]).toEqual([...keysOf(owner), owner.read('site.yaml')])
   expect(await clone.must('app', 'secret', 'hello')).toContain('PASSWORD')
   expect(clone.git('status', '--porcelain')).toBe('')
-  for (const copy of [owner, clone]) await copy.must('iso')
+  expect(clone.folder.local().seen!['app/hello']).toEqual(
+    expect.arrayContaining([...owner.folder.local().seen!['app/hello']!]),
+  )
+  for (const copy of [owner, clone]) await copy.must('iso', '--forget', 'hello')
   expect(clone.read('out/muster.iso') === owner.read('out/muster.iso')).toBe(true)
 })
 

@@ -15,6 +15,7 @@ import type { SiteEntry } from '../../src/site-view/view.ts'
 import { FakeSite, release } from '../cli/fake-site.ts'
 import { busy, factsFixture, idOf, siteFixture } from './fixture.ts'
 import { patiently, Running, SiteRoutes } from './running.ts'
+import { newNetwork } from '../../src/client/operator.ts'
 
 let site: FakeSite
 let running: Running
@@ -151,8 +152,14 @@ describe('the server of the page', () => {
         ...site.rollout,
         level: 5,
         admission: 'approve',
+        self: { nodeId: idOf(1) },
+        secret: '',
+        serial: 0,
+        applied: 0,
+        ...(signed().length > 1 && { ...signed()[1], applied: 1 }),
         banned: signed().map(() => ({ nodeId: node })),
       }),
+      '/v1/token': { token: newNetwork({ name: 'shop' }).token },
       '/v1/members': {
         items: [{ nodeId: node, name: 'edge-3\u001B[2K', endpoints: ['/ip4/192.0.2.3/tcp/1'] }],
       },
@@ -175,7 +182,10 @@ describe('the server of the page', () => {
     expect((await send('/api/action', { ...ban, node: 'edge-3' })).body).toContain('by their id')
     expect(signed()).toEqual([])
     expect(await answering('y\n')).toContain('is banned')
-    expect(signed()).toMatchObject([{ kind: 'ban', addresses: { [node]: ['192.0.2.3'] } }])
+    expect(signed()).toMatchObject([
+      { kind: 'ban', addresses: { [node]: ['192.0.2.3'] } },
+      { kind: 'access' },
+    ])
   })
 
   it('asks again if the node resolves the id of a ban to another node', async () => {
@@ -188,6 +198,7 @@ describe('the server of the page', () => {
     site.agent.answer({
       '/v1/access': () => ({
         ...site.rollout,
+        self: { nodeId: idOf(1) },
         guests: [],
         banned: signed().map(() => ({ nodeId: victim })),
       }),

@@ -27,5 +27,10 @@ it.each([
   expect(config).toMatchObject({ token, admission })
   const alone = read(withTokenAlone(text))
   expect(alone.diagnostics).toEqual([])
-  expect(alone.config).toEqual({ ...config, admission: 'open', voucher: undefined })
+  expect(alone.config).toEqual({
+    ...config,
+    admission: 'open',
+    voucher: undefined,
+    saidBy: expect.anything(),
+  })
 })

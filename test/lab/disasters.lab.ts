@@ -37,7 +37,7 @@ const thief = fileURLToPath(new URL('fixtures/stolen-disk.ts', import.meta.url))
 
 describe('a site of three servers', () => {
   const { token, operatorKey } = newNetwork({ name: 'lab' })
-  const config = `#cloud-config\nmuster:\n  token: ${token}\n  bootstrap: {expect: 3}\n${shortTimers}`
+  const config = `#cloud-config\nmuster:\n  token: ${token}\n  admission: open\n  bootstrap: {expect: 3}\n${shortTimers}`
   const scenario = oneLab({ name: 'disasters', nodes: 3, config, network: 'no-route' })
   const [save, printConfig, restore] = commandsOf('All machines are lost')
 

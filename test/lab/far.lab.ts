@@ -40,7 +40,7 @@ async function filesWith(lab: Lab, host: string, texts: readonly string[]): Prom
 
 it.skipIf(isSkipped || !isAble)(`an order from a laptop leaves no key behind${note}`, async () => {
   const network = newNetwork({ name: 'far' })
-  const config = `#cloud-config\nmuster:\n  token: ${network.token}\n  bootstrap: {expect: 1, delay: 10s}\n  control_plane: 1\n`
+  const config = `#cloud-config\nmuster:\n  token: ${network.token}\n  admission: open\n  bootstrap: {expect: 1, delay: 10s}\n  control_plane: 1\n`
   await withLab({ name: 'far', nodes: 2, config, startAgents: false }, async (lab) => {
     const laptop = await letIn(lab, 'h1', 'h2', directory)
     const key = join(directory, 'operator.key')

@@ -22,6 +22,7 @@ const { token, operatorKey } = newNetwork({ name: 'lab' })
 const config = `#cloud-config
 muster:
   token: ${token}
+  admission: open
   bootstrap: {expect: 3}
   control_plane: 3
   k3s:

@@ -18,6 +18,7 @@ import { isSkipped, skipNote } from './support/obstacle.ts'
 const site = `#cloud-config
 muster:
   token: ${newNetwork({ name: 'clones' }).token}
+  admission: open
   bootstrap:
     expect: 2
 ${shortListening(2)}${etcdPatience}${patience}`

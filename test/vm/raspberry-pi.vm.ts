@@ -28,7 +28,7 @@ describe.skipIf(isSkipped)(`a card image${skipNote}`, () => {
 
   it('with it, creates its partitions', async () => {
     const { token } = newNetwork({ name: 'pi' })
-    const config = `#cloud-config\nhostname: pi-from-card\nmuster:\n  token: ${token}\n  bootstrap: { expect: 1, delay: 10s }\n  k3s: { enabled: false }\n`
+    const config = `#cloud-config\nhostname: pi-from-card\nmuster:\n  token: ${token}\n  admission: open\n  bootstrap: { expect: 1, delay: 10s }\n  k3s: { enabled: false }\n`
     // As Notepad saves it.
     writeFileSync(join(directory, 'site.yaml'), `\uFEFF${config.replaceAll('\n', '\r\n')}`)
     pi.mtools('mcopy', 'muster-setup', '-o', join(directory, 'site.yaml'), '::/')

@@ -21,16 +21,32 @@ spec:
       enableServiceLinks: false
       # The image starts as root, and runs PHP as the user nginx.
       securityContext: { seccompProfile: { type: RuntimeDefault } }
-      containers:
-        - name: kanboard
+      # Kanboard begins with the password `admin`. This replaces it before anybody can log in.
+      initContainers:
+        - name: first-login
           image: docker.io/kanboard/kanboard:v1.2.58
-          env:
+          command:
+            - php
+            - -r
+            - |
+              require '/var/www/app/app/common.php';
+              $users = $container['userModel'];
+              $admin = $users->getByUsername('admin');
+              if ($admin && password_verify('admin', $admin['password']))
+                $users->update(['id' => $admin['id'], 'password' => getenv('ADMIN_PASSWORD')]) or exit(1);
+          env: &env
+            - name: ADMIN_PASSWORD
+              valueFrom: { secretKeyRef: { name: admin, key: password } }
             - { name: DB_DRIVER, value: postgres }
             - { name: DB_HOSTNAME, value: db }
             - { name: DB_USERNAME, value: kanboard }
             - { name: DB_NAME, value: kanboard }
             - name: DB_PASSWORD
               valueFrom: { secretKeyRef: { name: database, key: password } }
+      containers:
+        - name: kanboard
+          image: docker.io/kanboard/kanboard:v1.2.58
+          env: *env
           ports: [{ name: http, containerPort: 80 }]
           # Only readiness depends on the database, since a restart would not bring it back.
           readinessProbe: { httpGet: { path: /healthcheck.php, port: http }, timeoutSeconds: 5 }

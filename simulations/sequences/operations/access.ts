@@ -20,7 +20,13 @@ async function ban(owner: Owner, mishaps: Mishaps): Promise<void> {
   const node = await dispensable(owner)
   const { banned, members } = owner.beliefs
   const change = { banned: plus(banned, node.id), members: minus(members, node.id) }
-  const command = { line: `node ban ${node.id} ${owner.signed}`, on: otherThan(owner, node), change }
+  const line = `node ban ${node.id} ${owner.signed}`
+  const command = {
+    line,
+    on: otherThan(owner, node),
+    change: { ...change, token: fresh },
+    firstHalf: change,
+  } as const
   if (await owner.run(command, mishaps)) switchOff(owner, node)
 }
 

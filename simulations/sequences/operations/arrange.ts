@@ -10,7 +10,8 @@ import type { Machine } from '../site/machine.ts'
 export function siteFile(token: string, { voucher = '', backup = '' } = {}): string {
   return `#cloud-config
 muster:
-  token: ${token}${voucher && `\n  voucher: ${voucher}`}
+  token: ${token}
+  ${voucher ? `voucher: ${voucher}` : 'admission: open'}
   backup: { directory: /mnt/share${backup} }
   timers: { probe_interval: 2s, dead_after: 12s, promote_after: 1s, boot_grace: 5s }
 install: { bind_mounts: [/mnt/share] }

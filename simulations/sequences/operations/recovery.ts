@@ -79,7 +79,8 @@ async function revoke(
     case 'node': {
       const id = nodeIdOf(new Uint8Array(32).fill(owner.next()))
       await owner.must(`node ban ${id} ${owner.signed}`, on)
-      return { banned: plus(banned, id) }
+      owner.revoked.add(token)
+      return { banned: plus(banned, id), token: fresh }
     }
   }
 }

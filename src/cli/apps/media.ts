@@ -10,6 +10,7 @@ import { type MediaTerms, networkIdOf, openDelivery, packForMedia } from '../../
 import { packOfImage } from '../../client/apps/stick-image.ts'
 import { hasCluster } from '../../client/folder/cluster.ts'
 import { isTokenOf } from '../../client/folder/config.ts'
+import { secretsForMedia } from '../../client/folder/media-secrets.ts'
 import { noteSeen } from '../../client/folder/seen.ts'
 import { parseFolderConfig, usableConfig } from '../../client/folder/tokens.ts'
 import { inspectToken, KeyFile, readOperatorKey } from '../../client/operator.ts'
@@ -38,8 +39,8 @@ export async function appsForIso(
   config: string,
   earlier: Sources,
   stack: AsyncDisposableStack,
-): Promise<{ readonly content: PackContent; readonly sources: Sources }> {
-  const { site, flags } = invocation
+): Promise<{ readonly content: PackContent | undefined; readonly sources: Sources }> {
+  const { site, flags, terminal } = invocation
   const token = parseFolderConfig('site.yaml', config)?.token
   if (site === undefined || token === undefined || !isTokenOf(site, token))
     throw usage("--app needs the site's own folder, whose operator key signs the request")
@@ -50,23 +51,26 @@ export async function appsForIso(
     throw new MusterError('ERR_OPERATOR_KEY', { detail: `${path} is not the key that the ISO's token names` })
   const typed = await appPacks(invocation, flags.texts('app'), terms, stack)
   const others = Object.entries(earlier).filter(([name]) => !typed.has(name))
-  const [name, source] = others.find(([, each]) => !isInRegistry(each) && !existsSync(each)) ?? []
-  if (name !== undefined)
-    throw usage(
-      `the last ISO had ${source}, which is missing: build it with \`muster app build\`, or pass --forget ${name}`,
-    )
+  const missing = others.filter(([, each]) => !isInRegistry(each) && !existsSync(each))
+  for (const [name, source] of missing) {
+    if (!hasCluster(site))
+      throw usage(
+        `the last ISO had ${source}, which is missing: build it with \`muster app build\`, or pass --forget ${name}`,
+      )
+    terminal.stderr.write(`${source} is not on this computer, so new machines get ${name} from the site.\n`)
+  }
   const all = [
     ...(await appPacks(
       invocation,
-      others.map(([, each]) => each),
+      others.filter((each) => !missing.includes(each)).map(([, each]) => each),
       terms,
       stack,
     )),
     ...typed,
   ].toSorted(([a], [b]) => a.localeCompare(b))
   return {
-    content: joinPacks(all.map(([, { pack }]) => pack)),
-    sources: Object.fromEntries(all.map(([each, { source: from }]) => [each, from])),
+    content: all.length === 0 ? undefined : joinPacks(all.map(([, { pack }]) => pack)),
+    sources: Object.fromEntries([...all.map(([name, { source }]) => [name, source] as const), ...missing]),
   }
 }
 
@@ -130,13 +134,14 @@ async function appPacks(
   const packs = new Map<string, { readonly source: string; readonly pack: PackContent }>()
   for (const source of sources) {
     const delivery = stack.use(await openDelivery(source, appOptionsOf(invocation)))
-    const { release, read, action } = delivery
+    const { release, read } = delivery
+    const action = { ...delivery.action, ...(site && (await secretsForMedia(site, delivery.action))) }
     if (packs.has(release.name)) throw usage(`--app names two releases of ${release.name}`)
     if (architecture !== undefined && !release.architectures.includes(architecture))
       throw usage(`${source} is not built for ${architecture}`)
     packs.set(release.name, {
       source,
-      pack: await (terms ? packForMedia(delivery, terms) : packOf(release, read)),
+      pack: await (terms ? packForMedia({ ...delivery, action }, terms) : packOf(release, read)),
     })
     if (site) await noteSeen(site, `app/${release.name}`, [settingsDigest(action)]).catch(() => undefined)
   }

@@ -5,6 +5,7 @@ import { settingsDigest } from '../../apps/settings-digest.ts'
 import { unknownApp } from '../../client/apps/requests.ts'
 import { networkOfFolder } from '../../client/folder/cluster.ts'
 import { noteSeen, requireAppSeen } from '../../client/folder/seen.ts'
+import { layout } from '../../client/folder/site-folder.ts'
 import type { AppOptions, AppSettings } from '../../client/types.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { type Column, formatTable, type TableView } from '../../terminal/table.ts'
@@ -23,6 +24,12 @@ export async function change(
   const item = await (await clientOf(invocation))[method](words[0]!, options)
   if (site && item.settings !== undefined)
     await noteSeen(site, `app/${item.name}`, [item.settings], method === 'applyApp').catch(() => undefined)
+  if (site && item.step !== 'failed') {
+    const { followRelease } = await import('../iso/recipe.ts')
+    const built = `${layout.output}/${item.name}-${(item.wanted ?? item.running)?.version}.app`
+    const sources = { applyApp: words[0], rollBackApp: built, removeApp: undefined }
+    await followRelease(site, item.name, sources[method]).catch(() => undefined)
+  }
   await printApps(invocation, { apiVersion, kind: 'AppList', source: 'cluster', items: [item] })
 }
 

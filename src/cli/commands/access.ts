@@ -55,18 +55,21 @@ pending nodes. Check the fingerprint: anyone who has the token can choose any ho
   {
     path: ['node', 'ban'],
     subject: 'agent',
+    distrustsNodes: true,
     summary: 'Ban nodes immediately and permanently, for example stolen ones',
     description: `Every other node cuts them off as soon as it learns of the ban: peer connections, overlay, Kubernetes API and etcd.
-Their identities can never rejoin. A stolen machine still has the token, and possibly a voucher: unless the admission
-policy is \`approve\`, invalidate both with \`muster token rotate\`.`,
+Their identities can never rejoin. The command then rotates the token that they hold, and prints the new one.
+Earlier install media stop working. For a server, use \`muster rekey\`; for a dead machine, \`muster node remove\`.`,
     positionals: [{ name: 'NODE', rest: true }],
     flags: { force: { type: 'boolean', summary: 'ban even if the cluster loses quorum' }, ...requestFlags },
     examples: ['muster node ban edge-3'],
     run: async (invocation) => {
       const { words, flags, terminal } = invocation
       const client = await clientOf(invocation)
-      const { applied } = await client.ban(words, { ...optionsOf(invocation), force: flags.isSet('force') })
-      terminal.stderr.write(applied ? `${words.join(', ')}: banned\n` : 'the request was accepted\n')
+      const force = flags.isSet('force')
+      const result = await printingNewToken(invocation, (options) => client.ban(words, { ...options, force }))
+      terminal.stderr.write(`${words.join(', ')}: banned\n`)
+      reportRotation(invocation, result)
     },
   },
   {
@@ -130,14 +133,7 @@ into the configuration and install media of new machines.`,
     examples: ['muster token rotate'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      const result = await printingNewToken(invocation, (options) => client.rotateToken(options))
-      report(
-        invocation,
-        result,
-        invocation.site?.existing('pending')
-          ? 'The token is rotated.'
-          : 'The old token is no longer valid. Put the new one into the configuration and install media of new machines.\nExisting nodes already have it, whatever their configuration says.',
-      )
+      reportRotation(invocation, await printingNewToken(invocation, (options) => client.rotateToken(options)))
     },
   },
   {
@@ -191,6 +187,16 @@ const nextSteps: Readonly<Record<Admission, string>> = {
 function report({ terminal }: Invocation, result: ChangeResult, done: string): void {
   const pending = 'the request was accepted, and takes effect with the next plan'
   terminal.stderr.write(`${result.applied ? done : (noQuorumText(result) ?? pending)}\n`)
+}
+
+function reportRotation(invocation: Invocation, result: ChangeResult): void {
+  report(
+    invocation,
+    result,
+    invocation.site?.existing('pending')
+      ? 'The token is rotated.'
+      : 'The old token is no longer valid. Put the new one into the configuration and install media of new machines.\nExisting nodes already have it, whatever their configuration says.',
+  )
 }
 
 /** In a site folder, any operator key may admit the nodes. The folder's token then names that key. */

@@ -1,6 +1,4 @@
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { homedir } from 'node:os'
-import { join } from 'node:path'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import type { OperatorKey } from '../../client/operator.ts'
 import { podCapacity, podNetworkFor } from '../../core/k3s/pod-capacity.ts'
 import { defaultSpec } from '../../core/model/spec.ts'
@@ -11,6 +9,7 @@ import { type Command, type Flag, inGroup, type Invocation } from '../command.ts
 import { k3sVersion } from '../k3s-release.ts'
 import { type Asker, askerOf } from '../questions.ts'
 import { relayFlag, relaysOf } from '../relay-flag.ts'
+import { sshKeysOf } from '../ssh-keys.ts'
 import { lockFlags, writeNewKey } from './key.ts'
 import { spelledMuster } from './lab-outcome.ts'
 import { checkedToken } from './token.ts'
@@ -108,7 +107,7 @@ and a voucher, so it is readable only by you. Existing files are never overwritt
   },
   examples: [
     'muster config init',
-    'muster config init site.yaml --machines 3 --with iso --ssh-key github:NAME',
+    'muster config init site.yaml --machines 3 --with iso --ssh-key ~/.ssh/id_ed25519.pub',
   ],
   run: init,
 }
@@ -248,26 +247,6 @@ async function alertLinesOf(asker: Pick<Asker, 'ask'>): Promise<string> {
   return lines
 }
 
-/** The SSH keys from the flags or, without any, from a prompt that defaults to the user's own key. */
-async function sshKeysOf(
-  { flags }: Invocation,
-  ask: (usual: string) => Promise<string>,
-): Promise<readonly string[]> {
-  const given = flags.texts('ssh-key')
-  const own = ['id_ed25519', 'id_ecdsa', 'id_rsa'].map((name) => join(homedir(), '.ssh', `${name}.pub`))
-  const named = given.length > 0 ? given : [await ask(own.find((file) => existsSync(file)) ?? 'none')]
-  return named
-    .filter((text) => text !== 'none')
-    .map((text) => {
-      if ((text.includes(' ') || /^\w{2,}:/.test(text)) && !existsSync(text)) return text.trim()
-      try {
-        return readFileSync(text.replace(/^~(?=[/\\])/, homedir()), 'utf8').trim()
-      } catch (error) {
-        throw unreadable(text, error)
-      }
-    })
-}
-
 interface Site {
   readonly name: string
   readonly machines: number
@@ -354,9 +333,13 @@ async function refuseFaults(
   method: InstallMethod,
   { stderr }: Invocation['terminal'],
 ): Promise<void> {
-  const { formatDiagnostic } = await import('../../config/index.ts')
+  const { formatDiagnostic, placeholderMessage } = await import('../../config/index.ts')
   const { validateConfig } = await import('../../client/validate-config.ts')
-  const { diagnostics } = validateConfig([{ path, text }], method === 'iso' ? 'machine' : 'agent')
+  // Those of a template are filled in afterwards, and nothing takes the file until then.
+  const diagnostics = validateConfig(
+    [{ path, text }],
+    method === 'iso' ? 'machine' : 'agent',
+  ).diagnostics.filter(({ message }) => message !== placeholderMessage)
   for (const each of diagnostics) stderr.write(`${formatDiagnostic(each, { colour: false })}\n`)
   const count = diagnostics.filter(({ severity }) => severity === 'error').length
   if (count > 0) throw new MusterError('ERR_CONFIG_INVALID', { count })

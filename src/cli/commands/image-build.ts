@@ -202,7 +202,10 @@ directory, which is the source for upgrades. Only the ISO contains the configura
     const other = ['config', 'secure-boot', 'board'].find((name) => asBase && flags.isSet(name))
     if (other !== undefined) throw usage(`a base image is generic: leave out --${other}`)
     const path = flags.text('config')
-    const config = path === undefined ? undefined : await mediaConfig(invocation, path)
+    const config =
+      path === undefined
+        ? undefined
+        : await mediaConfig(invocation, path, flags.text('out') ?? site?.path('output'))
     const { flags: saved = {}, apps = {} } = site?.settings().image ?? {}
     const leftOut = [...Object.keys(saved).filter((name) => !flags.isSet(name)), ...Object.keys(apps)]
     if (leftOut.length > 0 && !asBase)

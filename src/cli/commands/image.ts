@@ -62,9 +62,9 @@ image whose name contains one of them. Build the result, and pass it to \`image 
       const [iso = ''] = words
       const path = flags.text('config')
       if (path === undefined) throw usage('`muster image inject` needs --config FILE')
-      const config = await mediaConfig(invocation, path)
-      await checkAgainstIso(config, iso)
       const output = flags.text('out') ?? iso
+      const config = await mediaConfig(invocation, path, output)
+      await checkAgainstIso(config, iso)
       await injectInto(iso, config, output, terminal)
       terminal.stderr.write(`${output} now contains the configuration from ${path}\n`)
     },

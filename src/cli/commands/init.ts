@@ -78,7 +78,7 @@ drops. See docs/guides/site-folder.md.`,
   },
   examples: [
     'muster init shop',
-    'muster init shop --machines 3 --ssh-key github:NAME --erase always',
+    'muster init shop --machines 3 --ssh-key ~/.ssh/id_ed25519.pub --erase always',
     'muster init shop --template examples/shop',
     'muster init shop --from server.yaml worker.yaml --machines 3',
     'muster init shop --config site.yaml --operator-key muster-operator.key --signing-key signing.key',

@@ -52,7 +52,7 @@ cluster: keep it off the nodes. The token goes to stdout, and the key to a file.
       expect: {
         type: 'string',
         value: 'N',
-        summary: 'machines to bootstrap with; without it, a partition can create two clusters',
+        summary: 'machines to bootstrap with; without it, the configuration must say how',
       },
       'control-plane': { type: 'string', value: 'N', summary: 'number of servers' },
       short: { type: 'boolean', summary: 'write the token in its compact form' },
@@ -115,10 +115,10 @@ async function newToken(invocation: Invocation): Promise<void> {
   })
   terminal.stdout.off('error', removeKey)
   terminal.stderr.write(`fingerprint ${summary.fingerprint}; the operator key is in ${keyPath}\n`)
-  if (bootstrap === undefined)
-    terminal.stderr.write(
-      'warning: without --expect N, machines that cannot reach each other at first may bootstrap two clusters\n',
-    )
+  const mode = bootstrap === undefined ? '`muster.bootstrap`, and ' : ''
+  terminal.stderr.write(
+    `To bootstrap a cluster, the configuration also needs ${mode}\`muster.voucher\` or \`muster.admission\`.\n`,
+  )
 }
 
 /** Refuses a network that no machine could use: a token cannot be edited. Throws ERR_USAGE. */

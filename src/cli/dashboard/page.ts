@@ -3,6 +3,7 @@ import type { PageOptions } from '../../dashboard/server.ts'
 import type { Operator } from '../../dashboard/signer.ts'
 import { usage, wholeNumber } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
+import { printingNewToken } from '../new-token.ts'
 
 /** The port, and how links are printed. No browser is started: its command line would show the code to other users. */
 export function pageOptionsOf({ flags, terminal }: Invocation): Pick<PageOptions, 'port' | 'onLink'> {
@@ -21,8 +22,13 @@ export function pageOptionsOf({ flags, terminal }: Invocation): Pick<PageOptions
 /** An unanswered question counts as refused, so that a later key press cannot confirm it. */
 const answerWithinMs = 120_000
 
-export function operatorOf({ terminal: { stdin, stderr }, signal }: Invocation): Operator {
+export function operatorOf(invocation: Invocation): Operator {
+  const {
+    terminal: { stdin, stderr },
+    signal,
+  } = invocation
   return {
+    withNewToken: (request) => printingNewToken(invocation, request),
     tell: (line) => void stderr.write(`${line}\n`),
     ask: async (text) => {
       if (stdin.isTTY !== true)

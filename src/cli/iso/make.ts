@@ -28,7 +28,7 @@ export async function makeIsos(given: Invocation, above: readonly string[] = [])
   const path = flags.text('config')
   if (path === undefined) throw usage('run this in a site folder (`muster init NAME`), or pass --config FILE')
   if (site === undefined && flags.isSet('forget')) throw usage('--forget needs a site folder')
-  const config = await mediaConfig(typed, path)
+  const config = await mediaConfig(typed, path, flags.text('out') ?? site?.path('output'))
   const architectures = architecturesOf(typed).slice(0, flags.isSet('out') ? 1 : undefined)
   // What is to be forgotten is checked before anything is.
   const steps = architectures.map((each) => site && stepOf(typed, site, each))
@@ -81,7 +81,7 @@ async function makeIso(
     const built = { ...invocation, flags: complete.with('image-version', version) }
     await build(withK3s(built, needs.k3s ? k3sVersion : 'none'), config, addApps)
   } else {
-    const lowest = step?.isBaseChosen === false ? site?.settings().image?.baseVersion : undefined
+    const lowest = step?.lowestBase
     const baseVersion = await fromBase(invocation, { source, config, needs, addApps, versionFor, lowest })
     made = { ...made, baseVersion }
   }
@@ -116,6 +116,7 @@ async function appsOf(
   }
   const { appsForIso } = await import('../apps/media.ts')
   const { content, sources } = await appsForIso(invocation, config, earlier, stack)
+  if (content === undefined) return { apps: sources, addApps: async () => undefined }
   terminal.stderr.write(`applications: ${Object.values(sources).join(', ')}\n`)
   return { apps: sources, addApps: (path) => appendToIso(path, content, signal) }
 }

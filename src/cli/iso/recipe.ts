@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { dirname, resolve } from 'node:path'
+import { dirname, isAbsolute, resolve } from 'node:path'
 import type { Recipe, SavedFlags } from '../../client/folder/settings.ts'
 import { layout, type SiteFolder } from '../../client/folder/site-folder.ts'
 import { canonicalJson } from '../../core/model/json.ts'
@@ -10,6 +10,7 @@ import { openMedia } from '../../os/image/media.ts'
 import { openSecrets } from '../../os/image/open-secrets.ts'
 import { imageFiles } from '../../os/model/layout.ts'
 import { parseManifest } from '../../os/model/manifest.ts'
+import { isInRegistry } from '../../os/model/source-name.ts'
 import { sha256 } from '../../system/sha256.ts'
 import type { FlagValues, Invocation } from '../command.ts'
 
@@ -36,8 +37,8 @@ export interface Step {
   readonly flags: FlagValues
   /** The applications that the last ISO had, by name. */
   readonly apps: Readonly<Record<string, string>>
-  /** Whether the base was typed. */
-  readonly isBaseChosen: boolean
+  /** The version of the last ISO's base, unless a base was typed. */
+  readonly lowestBase: string | undefined
 }
 
 /** The architectures to build: the one that was typed, or all that the site has. */
@@ -84,12 +85,16 @@ export function stepOf(invocation: Invocation, site: SiteFolder, architecture: s
   return {
     flags,
     apps: Object.fromEntries(kept.map(([name, source]) => [name, loaded(site, 'app', String(source))])),
-    isBaseChosen: typed.isSet('base'),
+    lowestBase: typed.isSet('base') ? undefined : site.settings().image?.[baseVersionKey(site, architecture)],
   }
 }
 
 function isFirst(site: SiteFolder, architecture: string): boolean {
   return (site.settings().image?.architectures?.[0] ?? architecture) === architecture
+}
+
+function baseVersionKey(site: SiteFolder, architecture: string): 'baseVersion' | 'secondBaseVersion' {
+  return isFirst(site, architecture) ? 'baseVersion' : 'secondBaseVersion'
 }
 
 function savedOf(site: SiteFolder, architecture: string): SavedFlags {
@@ -127,7 +132,8 @@ function loaded(site: SiteFolder, name: string, value: string): string {
 
 function stored(site: SiteFolder, name: string, value: string): string {
   const [prefix, path] = splitPath(value)
-  if (withPaths.includes(name) && value !== 'none' && existsSync(path)) return prefix + site.stored(path)
+  if (withPaths.includes(name) && value !== 'none' && (existsSync(path) || isAbsolute(path)))
+    return prefix + site.stored(path)
   // The settings are committed, so they get no secret.
   if (name === 'kernel-arguments')
     return value
@@ -175,12 +181,16 @@ export function saveRecipe(
     const { base, k3s, ...flags } = first
     const apps = Object.entries(made.apps).map(([name, source]) => [name, stored(site, 'app', source)])
     const before = savedOf(site, architecture)
+    const { baseVersion, secondBaseVersion } = site.settings().image ?? {}
     await site.changeSettings({
       base: base as string | undefined,
       k3s: k3s as string | undefined,
       image: {
         architectures: [...new Set([...(site.settings().image?.architectures ?? []), architecture])],
         ...made,
+        baseVersion,
+        secondBaseVersion,
+        [baseVersionKey(site, architecture)]: made.baseVersion,
         flags: apps.length > 0 ? flags : without(flags, appFlags),
         second: Object.keys(second).length > 0 ? second : undefined,
         apps: apps.length > 0 ? (Object.fromEntries(apps) as SavedFlags) : undefined,
@@ -199,6 +209,32 @@ export function saveRecipe(
         typed.terminal.stderr.write(
           `${name} was ${String(value)}, and is ${String(after[name] ?? 'forgotten')} now.\n`,
         )
+  })
+}
+
+/**
+ * Gives the next ISO the release that the site has now, if the last one had that application. A tag stays: it moves by itself.
+ * @param source undefined if the application is gone
+ */
+export function followRelease(site: SiteFolder, name: string, source: string | undefined): Promise<void> {
+  return site.locked(async () => {
+    const { image } = site.settings()
+    const before = image?.apps?.[name]
+    if (
+      before === undefined ||
+      (source !== undefined && image?.flags?.['follow'] && isInRegistry(String(before)))
+    )
+      return
+    const apps =
+      source === undefined
+        ? without(image!.apps!, [name])
+        : { ...image!.apps, [name]: stored(site, 'app', source) }
+    const isLast = Object.keys(apps).length === 0
+    await site.changeSettings({
+      image: isLast
+        ? { ...image, apps: undefined, flags: without(image!.flags ?? {}, appFlags) }
+        : { ...image, apps },
+    })
   })
 }
 

@@ -36,6 +36,8 @@ export interface RemoteSiteInit {
   readonly remembered?: readonly string[]
   /** If set, only this node is believed about who the others are. */
   readonly pinned: NodeId | undefined
+  /** Nodes that are known to be banned, whatever they say. */
+  readonly banned?: readonly NodeId[] | undefined
   /** Whether a cluster with these nodes is the one to talk to. By default, any with the token is. */
   readonly isWanted?: ((clusterId: string, nodeIds: readonly NodeId[]) => boolean) | undefined
 }
@@ -53,8 +55,8 @@ export class RemoteSite {
   readonly #init: RemoteSiteInit
   #entry: OperatorSession | undefined
   #nodes: readonly MemberItem[] = []
-  /** Nodes that have said that they are banned. Relays go on listing them. */
-  readonly #banned = new Set<NodeId>()
+  /** Also those that have said so themselves. Relays go on listing them. */
+  readonly #banned: Set<NodeId>
   /** Nodes of a cluster that is not wanted, with its id. */
   readonly #foreign = new Map<NodeId, string>()
   #cluster: ClusterReport | undefined
@@ -64,6 +66,7 @@ export class RemoteSite {
   constructor(client: OperatorClient, init: RemoteSiteInit) {
     this.#client = client
     this.#init = init
+    this.#banned = new Set(init.banned)
   }
 
   get nodes(): readonly MemberItem[] {
@@ -105,7 +108,7 @@ export class RemoteSite {
     }
     for (const id of ids) this.#foreign.delete(id)
     this.#entry = entry
-    this.#nodes = items
+    this.#nodes = items.filter(({ nodeId }) => !this.#init.banned?.includes(nodeId))
     this.#cluster = cluster
     return entry.node
   }

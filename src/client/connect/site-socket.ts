@@ -14,7 +14,7 @@ import { messageOf, MusterError, usage } from '../../errors/index.ts'
 import type { Environment } from '../../system/proxy.ts'
 import { hasCluster, isOwnCluster, rememberCluster } from '../folder/cluster.ts'
 import type { SiteFolder } from '../folder/site-folder.ts'
-import { tokensOf, usableConfig } from '../folder/tokens.ts'
+import { noteRotated, tokensOf, usableConfig } from '../folder/tokens.ts'
 import { printable } from '../review.ts'
 import { asSocket, isServer, nameOf, RemoteSite } from './remote-site.ts'
 
@@ -35,6 +35,8 @@ export interface SiteSocketInit {
   readonly key: () => Promise<OperatorKey>
   /** Name or id of the node to talk to. By default it is a server. */
   readonly node: string | undefined
+  /** Names or ids of nodes that are chosen only if no other responds. */
+  readonly avoided?: readonly string[]
   /** If the folder's cluster is not found, or a node is named, another one with the token will do. */
   readonly takesOtherCluster: boolean
   readonly print: (line: string) => void
@@ -105,15 +107,18 @@ export class SiteSocket implements RemoteSocket {
   /** Tries once to reach a node. Rejects with a `MusterError` if a retry is of no use, and otherwise with what was tried. */
   async refresh(): Promise<SiteLink> {
     const attempts = (await this.links()).map((link) => link.site.refresh().then(() => link))
-    this.#current = await Promise.any(attempts).catch(({ errors }: AggregateError) => {
+    this.#current = await Promise.any(attempts).catch(async ({ errors }: AggregateError) => {
       const failure: unknown = errors.find((each) => !(each instanceof TokenRefused))
-      if (failure === undefined)
+      if (failure === undefined) {
+        await noteRotated(this.#init.folder, true)
         throw new MusterError('ERR_SITE_TOKEN', { path: this.#init.folder.path('config') })
+      }
       if (failure instanceof KeyRefused && ++this.#refusals >= refusalsMax)
         throw new MusterError('ERR_OPERATOR_KEY', { detail: 'it is not an operator key of this cluster' })
       throw new Error(printable(messageOf(failure)), { cause: failure })
     })
     this.#refusals = 0
+    await noteRotated(this.#init.folder, false)
     const members = this.#current.site.nodes.filter(({ role }) => role !== '')
     const known = members.map(({ name, nodeId, role, endpoints }) => ({
       name,
@@ -168,7 +173,11 @@ export class SiteSocket implements RemoteSocket {
     const peers = [...new Set([...discovery.staticPeers, ...inToken.peers])]
     const isWanted = (id: string, nodes: readonly NodeId[]): boolean =>
       this.#wantsAny || isOwnCluster(folder, id, nodes)
-    return { client, site: new RemoteSite(client, { peers, remembered, pinned: undefined, isWanted }) }
+    const { banned } = folder.local()
+    return {
+      client,
+      site: new RemoteSite(client, { peers, remembered, banned, pinned: undefined, isWanted }),
+    }
   }
 
   /** Retries `refresh` for a while. Throws ERR_SITE_NOT_FOUND. */
@@ -219,7 +228,14 @@ export class SiteSocket implements RemoteSocket {
     }
     const isStarting = ({ phase }: MemberItem): number => Number(phase !== 'k3s-ready')
     const servers = site.nodes.filter(isLiveServer).toSorted((a, b) => isStarting(a) - isStarting(b))
-    for (const { nodeId: id, endpoints } of servers) {
+    const avoided = (this.#init.avoided ?? []).map((each) => site.find(each))
+    const workers =
+      avoided.length === 0
+        ? []
+        : site.nodes.filter(({ role, liveness }) => role === 'worker' && liveness === 'alive')
+    for (const { nodeId: id, endpoints } of [...servers, ...workers].filter(
+      (each) => !avoided.includes(each),
+    )) {
       if (await client.sessionWith({ id, endpoints }).catch(() => undefined)) return { site, node: id }
     }
     return { site, node: await site.refresh() }

@@ -10,6 +10,7 @@ import { configRelease } from '../../os/site-config/config-release.ts'
 import { sha256 } from '../../system/sha256.ts'
 import { readSiteValues } from './apps.ts'
 import { textInGit } from './git.ts'
+import { settingsDigests } from './media-secrets.ts'
 import { revealed } from './shared-config.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 import { ownConfig } from './tokens.ts'
@@ -52,7 +53,7 @@ export async function noteApplied(site: SiteFolder, text: string): Promise<void>
 
 /** Notes the folder's present files. */
 export async function noteTexts(site: SiteFolder): Promise<void> {
-  const { seen = {} } = site.local()
+  const { seen = {}, vault } = site.local()
   const copy = site.text(layout.configCopy)
   if (copy !== undefined) {
     const ofIso = (iso: string): string => orElse(() => String(openMedia(iso).read(imageFiles.config)), copy)
@@ -60,7 +61,7 @@ export async function noteTexts(site: SiteFolder): Promise<void> {
     await noteSeen(site, 'config', [...earlier, ownConfig(site)?.text ?? copy].flatMap(configDigests))
   }
   for (const name of appsOf(site))
-    await noteSeen(site, `app/${name}`, [settingsDigest(await readSiteValues(site, name))])
+    await noteSeen(site, `app/${name}`, settingsDigests(await readSiteValues(site, name), vault))
 }
 
 /** Notes what the commits that are new to this copy had. A merge has their changes, but need not have their texts. */
@@ -74,7 +75,7 @@ export async function noteCommits(site: SiteFolder, commits: readonly string[]):
     const read = (path: string): string | undefined =>
       path in tracked ? textInGit(directory, path, commit) : undefined
     for (const name of appsOf(site))
-      await noteSeen(site, `app/${name}`, [settingsDigest(await readSiteValues(site, name, read))])
+      await noteSeen(site, `app/${name}`, settingsDigests(await readSiteValues(site, name, read), vault))
   }
   await site.changeLocal({ commit: commits[0] })
 }

@@ -9,6 +9,7 @@ export interface Recipe {
   readonly architectures?: readonly string[]
   readonly version?: string
   readonly baseVersion?: string | undefined
+  readonly secondBaseVersion?: string | undefined
   /** Digest of all that makes the OS. When it changes, the version must rise. */
   readonly digest?: string
   readonly flags?: SavedFlags
@@ -59,6 +60,10 @@ export interface LocalState {
   readonly opened?: readonly string[]
   /** The shared configuration when it last matched `site.yaml`. */
   readonly sharedConfig?: string
+  /** Ids of the nodes that this copy has banned. */
+  readonly banned?: readonly string[]
+  /** Digest of a token that the site has called rotated. */
+  readonly rotatedToken?: string | undefined
   /** The last commit that the vault and `seen` include. */
   readonly commit?: string
   /** Digests of the configurations, and of each application's values and secrets, that this copy has had. */

@@ -5,6 +5,7 @@ import { messageOf, MusterError } from '../../errors/index.ts'
 import { networkOf } from '../../os/site-config/later-token.ts'
 import { readIfThere } from '../../system/files.ts'
 import { readSavedText } from '../../system/saved-text.ts'
+import { sha256 } from '../../system/sha256.ts'
 import { jsonText, type SiteFolder } from './site-folder.ts'
 
 /** Written before a request that replaces the token or a key is sent, so that an interruption loses nothing. */
@@ -61,6 +62,18 @@ export function usableConfig(site: SiteFolder): FolderConfig {
 /** Every token that the site may have: that of the configuration, then the pending ones. */
 export async function tokensOf(site: SiteFolder): Promise<readonly string[]> {
   return [usableConfig(site).token, ...(await readPending(site)).tokens.toReversed()]
+}
+
+/** Remembers whether the site has refused the folder's token. A read-only folder remembers nothing. */
+export function noteRotated(site: SiteFolder, isRotated: boolean): Promise<void> {
+  const rotatedToken = isRotated ? sha256(usableConfig(site).token) : undefined
+  return rotatedToken === site.local().rotatedToken
+    ? Promise.resolve()
+    : site.changeLocal({ rotatedToken }).catch(() => undefined)
+}
+
+export function isTokenRotated(site: SiteFolder): boolean {
+  return site.local().rotatedToken === sha256(usableConfig(site).token)
 }
 
 export async function readPending(site: SiteFolder): Promise<PendingChange> {

@@ -6,7 +6,7 @@ import { sha256 } from '../../system/sha256.ts'
 import type { Vault, VaultItems } from './settings.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 
-// The items of a vault are `token`, `voucher`, `value/NAME` for the configuration's other secrets, `salt`, `secrets/PATH` for a key
+// The items of a vault are `token`, `voucher`, `value/NAME` for other secrets, `salt`, `secrets/PATH` for a key
 // file in base64, and `operator/KEY`. Two vaults merge item by item, so an older commit undoes nothing, and either side
 // of a conflict in Git will do.
 

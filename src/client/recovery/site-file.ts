@@ -1,6 +1,7 @@
+import { missingForBootstrap } from '../../agent/token-config.ts'
 import { newSecret, tokenPrimitives } from '../../components/keys.ts'
 import { newVoucher, renewedTerms } from '../../components/vouchers.ts'
-import { readConfig, withoutJoinDelay } from '../../config/index.ts'
+import { readConfig, withoutJoinDelay, withSettings } from '../../config/index.ts'
 import type { AccessSettings } from '../../core/model/access.ts'
 import { accessOf } from '../../core/model/access.ts'
 import { keysOf, rotated } from '../../core/token/key-schedule.ts'
@@ -44,6 +45,12 @@ interface NewSite {
   readonly isExposed?: boolean
 }
 
+/** What a file in a backup from before 0.6.0 means by leaving these out. */
+const formerDefaults = {
+  bootstrap: ['muster.bootstrap.auto', 'true'],
+  admission: ['muster.admission', 'open'],
+} as const
+
 /** The key in the file's token may be lost or removed. Backups before 0.4.0 also have the secret of the first day. */
 export function forNewSite(
   text: string,
@@ -70,8 +77,13 @@ export function forNewSite(
       "the site's token was rotated or exposed, so this file has a new one. Give all machines this same file: each run makes another token.",
     )
   }
-  const file = withLaterToken(text, formatToken(token, tokenPrimitives))
-  const voucher = readConfig([{ path: 'site.yaml', text }], 'agent').config?.voucher ?? ''
+  const { config } = readConfig([{ path: 'site.yaml', text }], 'agent')
+  const implied = Object.fromEntries(
+    (config ? missingForBootstrap(config, token) : []).map((key) => formerDefaults[key]),
+  )
+  const stated = Object.keys(implied).length === 0 ? text : withSettings(text, implied)
+  const file = withLaterToken(stated, formatToken(token, tokenPrimitives))
+  const voucher = config?.voucher ?? ''
   const expected = token.bootstrap !== undefined && 'expect' in token.bootstrap ? token.bootstrap.expect : 0
   const terms = renewedTerms(voucher, keysOf(token, tokenPrimitives).networkId, privateKeyText, expected)
   if (terms === undefined) return file

@@ -165,7 +165,7 @@ const bootstrap: z.ZodType<BootstrapBlock | undefined> = z
   })
   .optional()
   .describe(
-    'How the cluster is bootstrapped: one of `expect`, `voters`, `single` or `auto`. A setting in the token (`muster token new --expect`) takes precedence. Default: `auto`.',
+    'How the cluster is bootstrapped: one of `expect`, `voters`, `single` or `auto`. A setting in the token (`muster token new --expect`) takes precedence. Without either, the machine only joins.',
   )
 
 /** Flannel backends that work over the overlay. */
@@ -285,7 +285,7 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
     token_file: path('Path of a file that contains the token, as an alternative to `token`.'),
     admission: oneOf(
       ['open', 'approve', 'voucher'],
-      'Who may join the cluster. `open`: any node with the token. `approve`: only nodes that the operator admits with `muster node admit`. `voucher`: also nodes with a valid `voucher`. Must be identical on all nodes at bootstrap; change it later with `muster admission`. Default: `voucher` if a voucher is set, otherwise `open`.',
+      'Who may join the cluster. `open`: any node with the token. `approve`: only nodes that the operator admits with `muster node admit`. `voucher`: also nodes with a valid `voucher`. Must be identical on all nodes at bootstrap; change it later with `muster admission`. Default: `voucher` if a voucher is set. Without either key, the machine only joins.',
     ),
     voucher: text(
       'A signed permission for up to N machines to join until it expires (`muster voucher new`). Use the same voucher on all of them.',

@@ -50,8 +50,7 @@ export const conditionCatalogue = {
         status: 'false',
         reasons: ['Banned'],
         cause: 'The operator ran `muster node ban` for this node. A ban is permanent.',
-        action:
-          'To reuse the machine, run `muster machine reset --level factory --force`. It joins as a new node.',
+        action: 'To reuse the machine, install it again from a new ISO, which has the current token.',
       },
       {
         status: 'false',

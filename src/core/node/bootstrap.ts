@@ -139,7 +139,7 @@ export function offerBootstrap(situation: BootstrapSituation): BootstrapOffer {
 const joinOnlyMs: number = 180 * 86_400_000
 
 const joinsOnly =
-  'this machine only joins, and has not found its cluster: check its network. If all other machines are lost, run `muster site forget-cluster` and `muster iso`, and install it again'
+  'this machine only joins, and has not found its cluster: check its network. If all other machines are lost, run `muster site forget-cluster` and `muster iso`, and install it again. A new site needs `muster.bootstrap`, and `muster.voucher` or `muster.admission`'
 
 const notLetIn = 'this machine is not admitted, so it cannot bootstrap a cluster'
 

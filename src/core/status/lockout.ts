@@ -8,7 +8,7 @@ const banned = draft(
   'false',
   'Banned',
   'The operator has banned this node: the cluster refuses it permanently.',
-  'To reuse the machine, run `muster machine reset --level factory --force`. It then joins as a new node.',
+  'To reuse the machine, install it again from a new ISO.',
 )
 
 const tokenRotated = draft(

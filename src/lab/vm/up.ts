@@ -248,6 +248,7 @@ install:
   reboot: true
 ${secureBoot === true ? '  encrypt: tpm\n' : ''}${install}muster:
   token: ${token}
+  admission: open
   bootstrap:
     expect: ${expect}
 ${listening}${k3s ? (isSlow ? etcdPatience : '') : noK3s}${isSlow ? patience : ''}${more}`

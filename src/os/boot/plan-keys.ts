@@ -1,6 +1,6 @@
 import type { Action } from './actions.ts'
 import { problem, warning } from './actions.ts'
-import { faultOfKeys, keyLines } from './public-key.ts'
+import { faultOfKeys, isSampleAccount, keyLines } from './public-key.ts'
 
 /** Where keys of a user are fetched from: `github:NAME`, `gitlab:NAME` or an address. */
 export interface RemoteKeys {
@@ -91,6 +91,7 @@ export function isKey(line: string): boolean {
 }
 
 function urlOf(key: string): string | undefined {
+  if (isSampleAccount(key)) return undefined
   const form = /^(\w+):([A-Za-z0-9][\w.-]*)$/.exec(key.trim())
   if (form !== null) return hosts[form[1]!]?.(form[2]!)
   return /^https?:\/\/\S+$/.test(key.trim()) ? key.trim() : undefined

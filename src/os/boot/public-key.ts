@@ -34,8 +34,15 @@ export interface KeyFault {
 
 const wholeLine = 'Use the whole line from a `.pub` file, `github:NAME`, `gitlab:NAME`, or an https:// URL.'
 
+/** The manual writes this, and the account is a stranger's. */
+export function isSampleAccount(text: string): boolean {
+  return /^\w+:NAME$/.test(text.trim())
+}
+
 /** Judges a text with one key, or with a whole file of them. */
 export function faultOfKeys(text: string): KeyFault | undefined {
+  if (isSampleAccount(text))
+    return { message: 'has the placeholder NAME', suggestion: 'Replace it with the name of your account.' }
   if (/PRIVATE KEY/.test(text))
     return {
       message: 'is a private key, which must never be put on a machine',

@@ -47,9 +47,7 @@ it('a banned node begins with its ban', () => {
   const site = running(3)
   for (const id of [node(2), node(3)]) site.set(id, { liveness: 'dead' })
   const told = tell(inputOf(site, { connected: [], refused: [refusal(node(2), 'Banned')] }))
-  expect(told).toMatch(
-    /^AccessGranted: The operator has banned this node.*`muster machine reset --level factory --force`/,
-  )
+  expect(told).toMatch(/^AccessGranted: The operator has banned this node.*install it again from a new ISO/)
   expect(told).not.toMatch(/cable|token/)
 })
 

@@ -93,7 +93,7 @@ export async function createFolder(lab: Lab, base = 'none'): Promise<void> {
   write(
     lab,
     'site.yaml',
-    `#cloud-config\ninstall: { auto: true }\nusers: [${user}]\nmuster: { token: ${token}, bootstrap: { expect: 3 } }\n`,
+    `#cloud-config\ninstall: { auto: true }\nusers: [${user}]\nmuster: { token: ${token}, admission: open, bootstrap: { expect: 3 } }\n`,
   )
   write(lab, 'secrets/image.key', labSigningKey.export({ type: 'pkcs8', format: 'pem' }).toString())
   copyFileSync(operatorKeyOf(lab.state), join(folderOf(lab), 'secrets/operator.key'))

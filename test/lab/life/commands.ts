@@ -234,7 +234,7 @@ async function admit(site: Site): Promise<string> {
 async function ban(site: Site, said: Said): Promise<string> {
   const host = dispensable(site, said)
   dropMember(site, host, 'banned')
-  await sign(site, 'node', 'ban', said.get(host)!.assignment!.name)
+  noteToken(site, await sign(site, 'node', 'ban', said.get(host)!.assignment!.name))
   await keepOutside(site, host, 'banned')
   return roleOf(said, host)
 }

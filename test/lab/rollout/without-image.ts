@@ -57,7 +57,7 @@ export function agentWithoutImage(): void {
   beforeAll(async () => {
     const { token, operatorKey } = newNetwork({ name: 'test' })
     mkdirSync(at('etc/muster'), { recursive: true })
-    const text = `#cloud-config\nmuster:\n  token: ${token}\n  bootstrap: {single: true, delay: 10s}\n`
+    const text = `#cloud-config\nmuster:\n  token: ${token}\n  admission: open\n  bootstrap: {single: true, delay: 10s}\n`
     writeFileSync(at('etc/muster/site.yaml'), text, { mode: 0o600 })
     writeFileSync(at('muster-operator.key'), operatorKey.privateKeyText, { mode: 0o600 })
     writeFileSync(at('k3s'), `#!/bin/sh\nexec ${contractDouble()!.join(' ')} "$@"\n`, { mode: 0o755 })

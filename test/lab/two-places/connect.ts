@@ -62,7 +62,7 @@ export function connectByOperatorKey(): void {
 
   scenario('waits for a site that forms through a relay, and is not counted as a machine', async (lab) => {
     const relays = `[${lab.locate('server').publicAddress}]`
-    const config = `#cloud-config\nmuster:\n  token: ${token}\n  control_plane: 1\n  discovery: {relays: ${relays}}\n`
+    const config = `#cloud-config\nmuster:\n  token: ${token}\n  admission: open\n  control_plane: 1\n  discovery: {relays: ${relays}}\n`
     writeFileSync(file('site.yaml'), config)
     await writeOperatorKey(file('first.key'), operatorKey)
     laptop = await letIn(lab, 'h1', 'laptop', directory)

@@ -25,7 +25,7 @@ const changes = [
   ['--tag muster-root', '--build-arg FIRMWARE= --pull-never --tag muster-root'],
   ['--no-install-recommends socat', '--no-install-recommends etcd-client etcd-server openssl socat'],
   ['--machines 3', '--machines 1'],
-  ['github:NAME', 'login.pub'],
+  ['~/.ssh/id_ed25519.pub', 'login.pub'],
 ] as const
 
 export async function checkDockerfile(): Promise<void> {

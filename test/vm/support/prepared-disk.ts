@@ -42,6 +42,7 @@ export async function prepareDisk(
   const text = `#cloud-config
 muster:
   token: ${token}
+  admission: open
   bootstrap: {expect: 1, delay: 10s}
   k3s: {enabled: ${enabled}}
 `
