@@ -70,6 +70,15 @@ it('restores owners, attributes, holes and links, and then only what has changed
   await checkCopy()
   expect(statSync(join(copy, 'same')).birthtimeMs).toBe(bornAt)
   expect(sh('cat ../outside/*')).toBe('secret\n')
+  for (const links of [
+    'cp -p twin copy; mv copy twin',
+    'ln -f sly twin; ln sly third',
+    'cp -p sly copy; mv copy sly',
+  ]) {
+    sh(links)
+    await checkCopy()
+  }
+  expect(statSync(join(copy, 'same')).birthtimeMs).toBe(bornAt)
   sh('touch -r odd* ../time; echo 2 | tee odd*; touch -r ../time odd*')
   await checkCopy()
 })

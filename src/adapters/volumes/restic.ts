@@ -205,7 +205,10 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     )
   }
 
-  /** restic would skip a changed file that has its old size and time. Returns whether all of those are gone. */
+  /**
+   * restic would skip a changed file that has its old size and time, and leave two files linked that no longer are. Returns
+   * whether all of those are gone.
+   */
   async #removeChanged(
     repository: OpenRepository,
     snapshots: readonly string[],
@@ -215,15 +218,15 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     if (!(await this.#has('overwrite'))) return false
     const output = await this.#restic(
       repository,
-      ['--no-lock', '--json', 'diff', ...snapshots],
+      ['--no-lock', '--json', 'diff', '--metadata', ...snapshots],
       signal,
     ).catch(() => '')
     signal.throwIfAborted()
     if (linesOf(output, 'statistics').length === 0) return false
     for (const { path, modifier } of linesOf<{ path: string; modifier: string }>(output, 'change')) {
-      if (!/[MT]/.test(modifier)) continue
+      if (!/[MTU]/.test(modifier) || (modifier === 'U' && path.endsWith('/'))) continue
       // JSON cannot spell a name that is not UTF-8.
-      if (path.includes('\uFFFD') || !(await removeBelow(target, path))) return false
+      if (path.includes('\uFFFD') || !(await removeBelow(target, path, modifier === 'U'))) return false
     }
     return true
   }
@@ -294,12 +297,13 @@ async function prepare({ path, password }: OpenRepository, work: string): Promis
 }
 
 /** Follows no link. Returns whether the path was there. */
-async function removeBelow(top: string, path: string): Promise<boolean> {
+async function removeBelow(top: string, path: string, isOnlyIfLinked: boolean): Promise<boolean> {
   let place = top
   for (const name of path.split('/').filter(Boolean)) {
     if (name === '..' || (await unlessMissing(lstat(place)))?.isDirectory() !== true) return false
     place = join(place, name)
   }
+  if (isOnlyIfLinked && (await unlessMissing(lstat(place)))?.nlink === 1) return true
   return rm(place, { recursive: true }).then(
     () => true,
     () => false,
