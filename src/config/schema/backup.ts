@@ -101,7 +101,12 @@ export const volumesSchema: z.ZodType<VolumesBlock | undefined> = z
     backup: flag(
       'Whether muster backs up and moves `local-path` volumes. By default it does, unless a version before 0.4.0 bootstrapped the cluster.',
     ),
-    disk_share: whole(1, 90, "The percentage of a node's disk that backups of volumes may take.", 25),
+    disk_share: whole(
+      1,
+      90,
+      "The percentage of a node's disk that earlier backups of volumes may take, besides one complete backup of each.",
+      25,
+    ),
     keep_free: whole(
       6,
       90,

@@ -87,6 +87,12 @@ export function retained<Backup extends Aged>(all: readonly Backup[], clock: num
   return all.filter((one) => kept.has(one))
 }
 
+/** The oldest backup, unless it is needed to go back by a day, or is one of the last few. @param all the oldest first */
+export function dispensable<Backup extends Aged>(all: readonly Backup[], clock: number): Backup | undefined {
+  const [oldest, next] = all
+  return all.length > lastKept && clock - next!.clock >= daySeconds ? oldest : undefined
+}
+
 /** These volumes, and all that share a pod with them, also by way of others. @param pods the volumes of each */
 export function sharingPods(
   names: readonly string[],

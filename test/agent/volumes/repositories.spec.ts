@@ -248,6 +248,36 @@ it("backs up beside the previous node's repository, and drops that only for lack
   expect(existsSync(path)).toBe(false)
 })
 
+it('backs up a volume that is larger than the share, and holds such a backup', async () => {
+  const { take, current, copies, settings } = await newMachine()
+  settings.share = 0
+  for (const _ of [1, 2]) await take()
+  await copies.hold(current()!.catalog!, work)
+  expect(current()!.catalog!.snapshots).toHaveLength(2)
+})
+
+it.each([
+  ['within the share', 25, 1, [5, 4, 3, 2, 1, 0, 0, 0]],
+  ['above the share', 0, 1, [1, 0, 0, 0]],
+  ['that holds what was since deleted by mistake', 0, 2 ** 40, [5, 4, 3, 2, 1, 0, 0, 0]],
+])('keeps these days of a history %s', async (_, share, firstBytes, days) => {
+  const { world, take, current, upkeep, settings, tools } = await newMachine()
+  const real = tools.snapshot.getMockImplementation()!
+  tools.sizeOf = async () => 0
+  tools.snapshot.mockImplementation(async (jobs, options) => {
+    const [{ id }] = (await real(jobs, options)) as [{ id: string; bytes: number }]
+    return [{ id, bytes: world.now < dayMs ? firstBytes : 1 }]
+  })
+  for (const pause of [0, 1, 1, 1, 1, 1, 0, 0]) {
+    world.now += pause * dayMs
+    await take('requested')
+  }
+  settings.share = share
+  for (let pass = 0; pass < 8; pass++) await upkeep()
+  const ages = current()!.catalog!.snapshots.map(({ takenAt }) => (world.now - takenAt * 1_000) / dayMs)
+  expect(ages.map(Math.floor)).toEqual(days)
+})
+
 it.each(['draft', 'final'] as const)('begins no %s of a move without room for a pack', async (purpose) => {
   const { take, store } = await newMachine()
   vi.spyOn(store, 'room').mockResolvedValue(15e6)
@@ -466,7 +496,7 @@ it('counts what a move has left against no share, and deletes it once the data h
   const { take, store, parts, upkeep } = await newMachine(volume)
   await take('draft')
   store.all[0]!.bytes = 2 ** 60
-  expect(await store.room('routine')).toBeGreaterThan(0)
+  expect(await store.exceedsShare()).toBe(false)
   Object.assign(volume, volumeOn(other, 2))
   await upkeep()
   expect(store.all).toHaveLength(1)

@@ -168,6 +168,7 @@ export class Copies {
         await store.find(catalog.id)?.removeUnlisted()
         return fetch()
       })
+      if (await store.exceedsShare()) await repository.removeUnlisted()
       await repository.retire(store.clock)
     })
   }

@@ -8,6 +8,7 @@ import { JsonCache } from '../../../../system/json-cache.ts'
 import { machineMarks } from '../../../../system/machine-marks.ts'
 import type { Uses } from '../../../runtime/feature.ts'
 import { failure, type Fault, faultOf, spaceAt } from '../work.ts'
+import { backupsIn } from './catalog.ts'
 import { Repository } from './repository.ts'
 
 export const repositoriesMax = 2_000
@@ -87,15 +88,18 @@ export class RepositoryStore {
     }
   }
 
-  /** The bytes that may be added. A move or a restore is `urgent`: it may exceed the share, but not fill the disk. */
+  /** The bytes that may be added. A move or a restore is `urgent`: it may leave less free, but not fill the disk. */
   async room(need: 'routine' | 'urgent'): Promise<number> {
-    const { keepFree, share } = this.#init.settings
-    const { total, spare } = await spaceAt(this.path, need === 'urgent' ? urgentFree(keepFree) : keepFree)
-    const used = this.all.reduce(
-      (sum, one) => sum + (one.notes.isReplaced || carriesMove(one) ? 0 : one.bytes),
-      0,
+    const { keepFree } = this.#init.settings
+    return (await spaceAt(this.path, need === 'urgent' ? urgentFree(keepFree) : keepFree)).spare
+  }
+
+  /** Whether earlier backups take more than their share of the disk. That never keeps a new one from being taken. */
+  async exceedsShare(): Promise<boolean> {
+    const { total } = await spaceAt(this.path, 0)
+    return (
+      this.all.reduce((sum, one) => sum + historyBytes(one), 0) > (total * this.#init.settings.share) / 100
     )
-    return need === 'urgent' ? spare : Math.min(spare, (total * share) / 100 - used)
   }
 
   async reserve(bytes: number, need: 'routine' | 'urgent'): Promise<void> {
@@ -104,10 +108,10 @@ export class RepositoryStore {
       throw failure('/persist is not mounted', 'See `muster machine status`.')
     const lack = bytes - (await this.room(need))
     if (lack <= 0) return
-    if (need === 'routine' && bytes > (await spaceAt(this.path, settings.keepFree)).spare) this.isShort = true
+    if (need === 'routine') this.isShort = true
     throw failure(
-      `${noRoom}, which may take ${settings.share}% of the disk and leave ${settings.keepFree}% free`,
-      `Free ${bytesText(lack)} or more, or change muster.volumes.disk_share and keep_free.`,
+      `${noRoom}, which leave ${settings.keepFree}% of the disk free`,
+      `Free ${bytesText(lack)} or more, or change muster.volumes.keep_free.`,
     )
   }
 
@@ -123,10 +127,13 @@ export class RepositoryStore {
   }
 }
 
-/** Such a repository has no backups, and is deleted after the move. */
-function carriesMove({ catalog }: Repository): boolean {
-  const { snapshots = [] } = catalog ?? {}
-  return snapshots.some(({ isDraft }) => isDraft) && snapshots.every(({ kind }) => kind === 'transit')
+/**
+ * What a repository takes beyond one complete backup. That is its largest and not its last, so that emptying a volume by
+ * mistake does not turn all of its data into history.
+ */
+export function historyBytes({ catalog, notes, bytes }: Repository): number {
+  const sizes = backupsIn(catalog ?? { snapshots: [] }).map((one) => one.bytes)
+  return notes.isReplaced || sizes.length === 0 ? 0 : Math.max(0, bytes - Math.max(...sizes))
 }
 
 export function isOutOfRoom({ detail }: Fault): boolean {

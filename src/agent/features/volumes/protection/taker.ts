@@ -5,7 +5,7 @@ import { wrapFileKey } from '../../../../components/volumes.ts'
 import { inOrder } from '../../../../core/backups/volume-choice.ts'
 import { daySeconds, policyOf, retained } from '../../../../core/backups/volume-policy.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
-import type { LocalVolume, OpenRepository, SnapshotJob } from '../../../../core/model/volumes.ts'
+import type { LocalVolume, OpenRepository, SnapshotJob, VolumeShape } from '../../../../core/model/volumes.ts'
 import { exists, syncPath } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { failure, faultOf, watched, type Work } from '../work.ts'
@@ -21,6 +21,12 @@ import { isLostFile, type Repository } from './repository.ts'
 const roomCheckMs = 1_000
 /** A move can stream instead, and does so unless there is room for the packs in flight. */
 const marginBytes = { routine: 0, urgent: 50e6 }
+
+interface Change {
+  readonly added?: Snapshot
+  readonly dropped?: Snapshot | undefined
+  readonly shape?: VolumeShape | undefined
+}
 
 /** Writes this node's own repositories. In a volume, it changes only access times. Callers hold the locks of the volumes. */
 export class Taker {
@@ -108,9 +114,8 @@ export class Taker {
         const isBackup = purpose !== 'draft' && !pass.error && policyOf(volume.annotations).isOn
         const order = Math.max(pass.takenAt, lastOrders[at]! + 1)
         await this.#orders.keep(volume.name, order)
-        const catalog = await this.#publish(
-          repositories[at]!,
-          {
+        const catalog = await this.#publish(repositories[at]!, {
+          added: {
             id,
             // The holes of sparse files need no room in a restore.
             bytes: Math.min(bytes, (await tools.sizeOf(jobs[at]!.directory)) || bytes),
@@ -121,8 +126,8 @@ export class Taker {
             kind: isBackup ? (purpose === 'scheduled' ? purpose : 'requested') : 'transit',
             ...(purpose === 'draft' && { isDraft: true }),
           },
-          volume.shape,
-        )
+          shape: volume.shape,
+        })
         taken.push({ catalog, snapshot: id })
         if (purpose === 'draft') this.#draftedAt.set(volume.name, pass.takenAt)
       }
@@ -135,11 +140,11 @@ export class Taker {
     }
   }
 
-  /** Forgets the backups that have expired, and frees their space. */
-  async prune(repository: Repository, { signal }: Work): Promise<void> {
+  /** Forgets the backups that have expired, and frees their space. @param dropped one more to forget */
+  async prune(repository: Repository, { signal }: Work, dropped?: Snapshot): Promise<void> {
     const { tools, store } = this.#parts
     await tools.idle(repository.path, signal)
-    await this.#publish(repository)
+    await this.#publish(repository, { dropped })
     await repository.note({ isPruning: true })
     await tools.prune(await this.open(repository), (await store.room('urgent')) / 2, signal)
     await this.#endPruning(repository)
@@ -230,12 +235,13 @@ export class Taker {
 
   async #publish(
     repository: Repository,
-    added?: Snapshot,
-    shape = repository.catalog!.shape,
+    { added, dropped, shape = repository.catalog!.shape }: Change = {},
   ): Promise<string> {
     const { store, crypto, peers } = this.#parts
     const before = repository.catalog!
-    const all = inOrder([...before.snapshots, ...(added ? [added] : [])])
+    const all = inOrder([...before.snapshots, ...(added ? [added] : [])]).filter(
+      ({ id }) => id !== dropped?.id,
+    )
     const kept = retained(
       all.filter(({ kind }) => kind !== 'transit'),
       store.clock,

@@ -1,12 +1,19 @@
 import { join } from 'node:path'
 import { byLineage } from '../../../../core/backups/volume-choice.ts'
-import { daySeconds, hourSeconds, monthSeconds, weekSeconds } from '../../../../core/backups/volume-policy.ts'
+import {
+  daySeconds,
+  dispensable,
+  hourSeconds,
+  monthSeconds,
+  weekSeconds,
+} from '../../../../core/backups/volume-policy.ts'
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
 import { failure, faultOf, type Work } from '../work.ts'
-import { backupsIn, type Catalog } from './catalog.ts'
+import { backupsIn, type Catalog, type Snapshot } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import type { Parts } from './parts.ts'
 import { isLostFile, type Repository } from './repository.ts'
+import { historyBytes } from './store.ts'
 import type { Survey } from './survey.ts'
 import type { Taker } from './taker.ts'
 
@@ -27,7 +34,26 @@ export async function keepUp(parts: UpkeepParts, survey: Survey, work: Work): Pr
         if (repository.catalog) await maintain(parts, repository, repository.catalog, work)
       })
       .catch((error: unknown) => errors.push(error))
+  await keepToShare(parts, work).catch((error: unknown) => errors.push(error))
   if (errors.length > 0) throw errors.at(-1)
+}
+
+/** Forgets one old backup in each pass, from the repository with the most history. Its copies follow. */
+async function keepToShare({ store, taker, locks, precedence }: UpkeepParts, work: Work): Promise<void> {
+  if (!(await store.exceedsShare())) return
+  const oldestOf = (repository: Repository): Snapshot | undefined =>
+    repository.catalog && taker.current(repository.catalog.volume) === repository
+      ? dispensable(backupsIn(repository.catalog), store.clock)
+      : undefined
+  const [largest] = store.all
+    .filter((one) => historyBytes(one) > 0 && oldestOf(one))
+    .toSorted((a, b) => historyBytes(b) - historyBytes(a))
+  if (largest === undefined) return
+  const { volume } = largest.catalog!
+  await locks.hold([volume], work.signal, async () => {
+    const oldest = oldestOf(largest)
+    if (oldest && !precedence.beginUpkeep(volume).aborted) await taker.prune(largest, work, oldest)
+  })
 }
 
 /** Whether its volume is deleted, or has later backups in another repository. Those of a stranded volume stay. */
