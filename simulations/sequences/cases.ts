@@ -183,6 +183,14 @@ export const cases: readonly Sequence[] = [
     'volume restore, to a new claim',
     'leave, with a volume',
   ),
+  fixed(
+    'volume-deleted-claim-loses-its-last-writes',
+    { nodes: 2, hasShop: true },
+    ...[60_000, 0].map((waitsMs): Step => ({
+      run: 'volume restore, of deleted claims',
+      choices: { waitsMs },
+    })),
+  ),
   fixed('volume-power-cuts', { nodes: 2, hasShop: true }, 'power cut at every step of a move'),
   fixed(
     'volume-bad-input',

@@ -305,6 +305,8 @@ export interface VolumeItem {
     | 'moving'
     | 'outdated'
     | 'set-aside'
+  /** Its claim was deleted. Another claim may have that name by now. */
+  readonly isReleased?: boolean
   /** Its node does not answer. The state follows only after `dead_after`, so that a reboot raises no alert. */
   readonly isNodeOffline?: boolean
   /** Left out, like all that follows, unless the site backs up volumes. `local`: there is no other machine for a copy. */

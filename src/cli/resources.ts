@@ -249,8 +249,11 @@ export function explanationText(explanation: ExplainResource): string {
 
 const volumeColumns: readonly Column<VolumeItem>[] = [
   { title: 'CLAIM', of: ({ claim }) => claim },
-  { title: 'NODE', of: ({ node }) => node },
-  { title: 'STATE', of: ({ state }) => state },
+  { title: 'NODE', of: ({ node }) => node || 'any' },
+  {
+    title: 'STATE',
+    of: ({ state, isReleased }) => (isReleased && state === 'available' ? 'released' : state),
+  },
   { title: 'SIZE', of: ({ bytes }) => (bytes === undefined ? '' : bytesText(bytes)) },
   { title: 'BACKUP', of: ({ protection = '' }) => protection },
   {

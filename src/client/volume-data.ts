@@ -61,7 +61,10 @@ export async function listVolumeBackups(session: Session, word?: string): Promis
 
 async function volumeOf(session: Session, wanted: string | undefined): Promise<VolumeItem | undefined> {
   const { items } = await session.call('GET /v1/volumes')
-  return items.find(({ claim, state }) => claim === wanted && state !== 'set-aside' && state !== 'orphaned')
+  return items.find(
+    ({ claim, state, isReleased }) =>
+      claim === wanted && !isReleased && state !== 'set-aside' && state !== 'orphaned',
+  )
 }
 
 export async function backUpVolumes(
@@ -182,8 +185,14 @@ export async function recoverVolumes(
     const awaited = absent.filter((node) => !gone.has(node))
     if (awaited.length > 0) throw new Error(absentText(claim, awaited))
   }
-  for (const { claim, state, protection } of list.items) {
-    if (protection === 'unsupported' || state === 'set-aside' || state === 'orphaned' || claim === '')
+  for (const { claim, state, protection, isReleased } of list.items) {
+    if (
+      isReleased ||
+      protection === 'unsupported' ||
+      state === 'set-aside' ||
+      state === 'orphaned' ||
+      claim === ''
+    )
       continue
     try {
       const result = await changeVolumes(session, 'recover', [claim], { credentials, backupKey }, requireLoss)

@@ -64,6 +64,7 @@ function newSite() {
       volumes: new Volumes(layoutUnder(join(root, self)), { ask }),
       cache: new JsonCache(join(root, `${self}.json`)),
       glance: view,
+      backups: () => 'on',
       now: () => world.now,
     })
     return () => inventory.reconcile().then(() => inventory.items(view()))
@@ -126,6 +127,16 @@ it('names the data that a restored cluster does not know', async () => {
   expect(await worker()).toBeUndefined()
   world.now = 60_000
   expect(await worker()).toMatchObject(naming('VolumesOrphaned'))
+})
+
+it('lists a host path that is on no certain node, also on a worker, and calls it not stranded', async () => {
+  const { world, listOn, start } = newSite()
+  const spec = { claimRef: { namespace: 'shop', name: 'photos' }, hostPath: { path: '/srv/photos' } }
+  Object.assign(world, { items: [local, nfs, { metadata: { name: 'by-hand' }, spec }] })
+  for (const node of ['h1', 'h3']) {
+    expect((await listOn(node)()).map(({ claim }) => claim)).toEqual(['shop/db', 'shop/photos'])
+    expect(await start(node)()).toMatchObject({ status: 'true' })
+  }
 })
 
 it('records an event for each further volume that is stranded', () => {

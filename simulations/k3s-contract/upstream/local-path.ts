@@ -48,6 +48,8 @@ export function runLocalPath(
     }
     for (const { metadata, spec, status } of own) {
       if (status.phase !== 'Released' || spec.persistentVolumeReclaimPolicy !== 'Delete') continue
+      // isProvisionerForVolume in sig-storage-lib-external-provisioner, controller/controller.go.
+      if (metadata.annotations?.['pv.kubernetes.io/provisioned-by'] !== provisioner) continue
       log('info', `Deleting volume ${metadata.name}`)
       // Any other path may be one of the machine that runs the lab.
       const path = (spec.local ?? spec.hostPath)?.path

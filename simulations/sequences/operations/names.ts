@@ -75,6 +75,7 @@ export const shopOperations: readonly OperationName[] = [...volumeOperations, ..
 type VolumeFault =
   | 'power cut at every step of a move'
   | 'moves are disturbed'
+  | 'volume restore, of deleted claims'
   | 'a repository is damaged'
   | 'an hour passes'
   | 'the survivor has missed a move'

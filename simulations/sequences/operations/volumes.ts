@@ -231,6 +231,32 @@ export const volumes = {
     await refused(owner, `volume restore db --to-claim ${name} ${owner.signed}`, /exists/)
   },
 
+  async 'volume restore, of deleted claims'(owner: Owner) {
+    const [shop, home] = [owner.site.shop!, await shopRuns(owner)]
+    const { settings: before, volumes: old } = shop
+    await owner.must('volume backup', home)
+    await sleep(2_000)
+    owner.site.tell('the claims are deleted')
+    shop.deleteClaims()
+    await sleep(owner.choose('waitsMs', [0, 60_000]))
+    for (const { name, claim } of old.filter((one) => /\/(db|log)$/.test(one.claim)))
+      await owner.must(
+        `volume restore ${claim} --from-volume ${name} --to ${home.name} --yes ${owner.signed}`,
+        home,
+      )
+    // It demands its last write.
+    await shopRuns(owner)
+    demand(shop.settings === before, 'data', `the claims have ${shop.settings}, not ${before}`)
+    demand(
+      shop.volumes.every(({ isReleased }) => !isReleased) &&
+        !old.some(
+          ({ name, path }) => !shop.volumes.some((one) => one.name === name) && existsSync(home.path(path)),
+        ),
+      'finishes',
+      'the volumes of the deleted claims are not erased',
+    )
+  },
+
   async 'volume discard'(owner: Owner) {
     await insist(owner, 'volume backup')
     const { items } = await owner.pick(owner.nodes).get('GET /v1/volumes')

@@ -123,6 +123,7 @@ export function kubernetesOf(machine: Machine): Kubernetes {
           mountedPaths: async () => [],
           inspect: async () => ({ missing: [], orphaned: [] }),
           publish: nothing,
+          setGuarded: done,
         },
     probe: { install: nothing, remove: nothing, check: async () => ({ kind: 'working' }) },
     nodeStatus: { publish: done, markUnknown: done, record: done },

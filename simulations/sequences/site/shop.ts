@@ -1,8 +1,8 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import type { KubeAnswer, KubeRequest } from '../../../src/adapters/k3s/kube-api.ts'
 import { localVolumeOf, type PersistentVolume } from '../../../src/adapters/k3s/volumes.ts'
-import { isObject } from '../../../src/core/model/json.ts'
+import { fieldsOf, isObject } from '../../../src/core/model/json.ts'
 import { defaultStorage, type LocalVolume } from '../../../src/core/model/volumes.ts'
 import { demand } from '../beliefs.ts'
 import { sleep } from '../sandbox/time.ts'
@@ -24,6 +24,11 @@ interface ShopSite {
 const volumesPath = '/api/v1/persistentvolumes'
 export const claimsPath = '/api/v1/namespaces/shop/persistentvolumeclaims'
 const podPath = '/api/v1/namespaces/shop/pods/till'
+const provisioned = { 'pv.kubernetes.io/provisioned-by': 'rancher.io/local-path' }
+const claimSettings = {
+  labels: { app: 'till' },
+  annotations: { 'muster/backup-pre': 'dump --password secret' },
+}
 
 /**
  * A pod that writes a rising number to two volumes, and the Kubernetes objects around it. Whenever it starts, it demands
@@ -71,6 +76,27 @@ export class Shop {
     return /phase\\":\\"(\w+)/.exec(JSON.stringify(this.objects))?.[1] ?? 'done'
   }
 
+  /** What the owner has set on the claims and their volumes. */
+  get settings(): string {
+    return JSON.stringify(
+      this.#claims.map((name) => {
+        const { metadata, spec } = this.objects[`${claimsPath}/${name}`] ?? {}
+        const volume = this.objects[`${volumesPath}/${fieldsOf(spec)['volumeName'] as string}`]
+        return [name, metadata?.labels, metadata?.annotations, volume?.spec.persistentVolumeReclaimPolicy]
+      }),
+    )
+  }
+
+  /** As when the application is uninstalled. The pod starts again once it has claims. */
+  deleteClaims(): void {
+    this.running = undefined
+    delete this.objects[podPath]
+    for (const { name, claim } of this.volumes.filter((one) => this.#claims.includes(basename(one.claim)))) {
+      delete this.objects[`${claimsPath}/${basename(claim)}`]
+      this.#put(`${volumesPath}/${name}`, { status: { phase: 'Released' } })
+    }
+  }
+
   async run(on: ShopNode): Promise<never> {
     for (const [index, name] of this.#claims.entries()) {
       const volumeName = `pvc-${String(index).repeat(36)}`
@@ -84,8 +110,8 @@ export class Shop {
         persistentVolumeReclaimPolicy: 'Delete',
         nodeAffinity: { required: { nodeSelectorTerms } },
       }
-      this.#put(`${volumesPath}/${volumeName}`, { spec })
-      this.#put(`${claimsPath}/${name}`, { spec: { volumeName } })
+      this.#put(`${volumesPath}/${volumeName}`, { metadata: { annotations: provisioned }, spec })
+      this.#put(`${claimsPath}/${name}`, { metadata: claimSettings, spec: { volumeName } })
       mkdirSync(on.path(path), { recursive: true })
       writeFileSync(on.path(`${path}/rows`), '0')
     }
@@ -154,7 +180,7 @@ export class Shop {
   }
 
   #list(path: string): readonly PersistentVolume[] {
-    const status = { conditions: [{ type: 'Ready', status: 'True' }] }
+    const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
     if (path.endsWith('nodes'))
       return this.#nodes.map(({ name }) => ({ metadata: { name }, spec: {}, status }))
     return Object.entries(this.objects).flatMap(([key, one]) =>
@@ -162,7 +188,22 @@ export class Shop {
     )
   }
 
+  /** What local-path does. */
+  #reclaim(): void {
+    for (const volume of this.#list(volumesPath)) {
+      const { metadata, spec, status } = volume
+      if (status?.phase !== 'Released' || spec.persistentVolumeReclaimPolicy !== 'Delete') continue
+      const { name, node, path } = localVolumeOf(volume)!
+      const on = this.#nodes.find((one) => one.name === node)
+      if (!on || Object.entries(provisioned).some(([key, value]) => metadata.annotations?.[key] !== value))
+        continue
+      rmSync(on.path(path), { recursive: true, force: true })
+      delete this.objects[`${volumesPath}/${name}`]
+    }
+  }
+
   #tick(): void {
+    this.#reclaim()
     if (this.running && !this.isFrozen) {
       const { on, volumes } = this.running
       this.last = ++this.#serial
@@ -170,7 +211,9 @@ export class Shop {
     }
     const pod = this.objects[podPath]
     const { nodeName } = (pod?.spec ?? {}) as { nodeName?: string }
-    const volumes = this.volumes.filter(({ claim }) => this.#claims.includes(basename(claim)))
+    const volumes = this.volumes.filter(
+      ({ claim, isReleased }) => !isReleased && this.#claims.includes(basename(claim)),
+    )
     const on = this.#nodes.find(
       ({ name }) => volumes.filter(({ node }) => node === name).length === this.#claims.length,
     )

@@ -2,7 +2,13 @@ import type { ClaimMarks, LocalVolume, VolumeShape } from '../../core/model/volu
 import { MusterError } from '../../errors/index.ts'
 import type { KubeAnswer, KubeApi, KubeRequest } from './kube-api.ts'
 import { hasFinished, isReady, type KubeObject, listAll, type Taint } from './kube-objects.ts'
-import { localVolumeOf, type PersistentVolume, type Requirement, writersWith } from './volumes.ts'
+import {
+  localVolumeOf,
+  type PersistentVolume,
+  provisioners,
+  type Requirement,
+  writersWith,
+} from './volumes.ts'
 
 /** A pod that has not finished, and names claims. */
 export interface ClaimingPod {
@@ -97,20 +103,20 @@ export class VolumeObjects {
     return found && { metadata: { name, labels, annotations }, spec: found.spec }
   }
 
-  /** That of a volume which local-path deletes with its claim, like one of its own. */
+  /** That of a volume which local-path treats as one of its own. */
   newTemplate(
     volume: string,
     claim: string,
-    { storageClass, capacity, accessModes = ['ReadWriteOnce'] }: VolumeShape,
+    { storageClass, capacity, accessModes = ['ReadWriteOnce'], reclaimPolicy = 'Delete' }: VolumeShape,
   ): PersistentVolume {
     const [namespace = '', name = ''] = claim.split('/')
     return {
-      metadata: { name: volume, annotations: { 'pv.kubernetes.io/provisioned-by': 'rancher.io/local-path' } },
+      metadata: { name: volume, annotations: { [provisioners.key]: provisioners.guarded } },
       spec: {
         accessModes,
         capacity: { storage: capacity },
         claimRef: { namespace, name },
-        persistentVolumeReclaimPolicy: 'Delete',
+        persistentVolumeReclaimPolicy: reclaimPolicy,
         storageClassName: storageClass,
       },
     }

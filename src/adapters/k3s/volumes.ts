@@ -46,7 +46,15 @@ export interface PersistentVolume {
       }
     }
   }
+  readonly status?: { readonly phase?: string }
 }
+
+/** A provisioner deletes only the volumes that name it. Unlike the reclaim policy, that is nothing that owners set. */
+export const provisioners = {
+  key: 'pv.kubernetes.io/provisioned-by',
+  plain: 'rancher.io/local-path',
+  guarded: 'muster/local-path',
+} as const
 
 const writersKey = 'muster/writers'
 const writersKept = 8
@@ -71,8 +79,8 @@ export class Volumes {
   /** Undefined if the API does not respond, or no server has published the list. */
   async list(as: 'server' | 'agent'): Promise<readonly LocalVolume[] | undefined> {
     if (as === 'agent') {
-      const text = await this.#published(as)
-      return text === undefined ? undefined : (JSON.parse(text) as readonly LocalVolume[])
+      const data = await this.#published(as)
+      return data && volumesIn(data)
     }
     const answer = await this.#api.ask(as, { path: '/api/v1/persistentvolumes' })
     const { items } = (answer?.body ?? {}) as { readonly items?: readonly PersistentVolume[] }
@@ -82,9 +90,12 @@ export class Volumes {
 
   /** On a server. Whatever fails is retried by the next call. */
   async publish(volumes: readonly LocalVolume[]): Promise<void> {
-    const data = { volumes: JSON.stringify(volumes) }
+    const data = {
+      volumes: JSON.stringify(volumes.filter(({ node }) => node !== '')),
+      unpinned: JSON.stringify(volumes.filter(({ node }) => node === '')),
+    }
     const before = await this.#published('server')
-    if (before === data.volumes) return
+    if (before?.volumes === data.volumes && before.unpinned === data.unpinned) return
     if (before !== undefined)
       return void (await this.#api.ask('server', { path: configMap, method: 'PATCH', body: { data } }))
     const rules = [
@@ -104,12 +115,24 @@ export class Volumes {
     }
   }
 
+  /** On a server. Returns whether it has worked. */
+  async setGuarded(name: string, isGuarded: boolean): Promise<boolean> {
+    const annotations = { [provisioners.key]: provisioners[isGuarded ? 'guarded' : 'plain'] }
+    const path = `/api/v1/persistentvolumes/${name}`
+    const answer = await this.#api.ask('server', {
+      path,
+      method: 'PATCH',
+      body: { metadata: { annotations } },
+    })
+    return answer?.status === 200
+  }
+
   /** On a server: what pods mount writably besides these volumes. Undefined if the API does not respond. */
   async others(known: readonly LocalVolume[]): Promise<readonly OtherStorage[] | undefined> {
     const pods = await listAll((path) => this.#api.ask('server', { path }), '/api/v1/pods')
     const found = pods
       ?.flatMap(storageOf)
-      .filter(({ namespace, name }) => !known.some(({ claim }) => claim === `${namespace}/${name}`))
+      .filter(({ namespace, name }) => !isBound(known, `${namespace}/${name}`))
     return found && [...new Map(found.map((one) => [JSON.stringify(one), one])).values()]
   }
 
@@ -136,7 +159,13 @@ export class Volumes {
       type === 'ERROR' ? [] : storageOf(object),
     )) {
       if (kind === 'hostPath') paths.add(name)
-      if (kind === 'claim' && !known.some(({ claim, shape }) => shape && claim === `${namespace}/${name}`))
+      if (
+        kind === 'claim' &&
+        !isBound(
+          known.filter(({ shape }) => shape),
+          `${namespace}/${name}`,
+        )
+      )
         claims.add(`/api/v1/namespaces/${namespace}/persistentvolumeclaims/${name}`)
     }
     const specAt = async <Spec>(path: string): Promise<Spec | undefined> =>
@@ -180,12 +209,31 @@ export class Volumes {
 
   async #annotated(volumes: readonly LocalVolume[]): Promise<readonly LocalVolume[] | undefined> {
     const answer = await this.#api.ask('server', { path: '/api/v1/persistentvolumeclaims' })
-    const { items } = (answer?.body ?? {}) as { readonly items?: readonly KubeObject[] }
-    const claims = new Map(items?.map(({ metadata: one }) => [`${one.namespace}/${one.name}`, one]))
+    const { items } = (answer?.body ?? {}) as { readonly items?: readonly Claim[] }
+    const claims = new Map(items?.map((one) => [`${one.metadata.namespace}/${one.metadata.name}`, one]))
+    const claimOf = ({ name, claim, isReleased }: LocalVolume): Claim['metadata'] | undefined => {
+      const found = claims.get(claim)
+      return !isReleased && (found?.spec?.volumeName ?? name) === name ? found?.metadata : undefined
+    }
+    const published = volumes.some((one) => one.shape && !claimOf(one))
+      ? await this.#published('server')
+      : undefined
+    const earlier = published ? volumesIn(published) : []
     return (
       items &&
       volumes.map((volume) => {
-        const claim = claims.get(volume.claim)
+        const claim = claimOf(volume)
+        const before = earlier.find((one) => one.name === volume.name && one.claim === volume.claim)
+        if (!claim && volume.shape && before) {
+          // Its last backup is taken as its claim has asked, and keeps that claim's settings.
+          const { shape, isEphemeral, annotations } = before
+          return {
+            ...volume,
+            shape: { ...volume.shape, ...marksOf(shape ?? {}) },
+            ...(isEphemeral && { isEphemeral }),
+            ...(annotations && { annotations }),
+          }
+        }
         const own = Object.entries(claim?.annotations ?? {}).filter(([key]) =>
           key.startsWith('muster/backup'),
         )
@@ -201,10 +249,30 @@ export class Volumes {
     )
   }
 
-  async #published(as: 'server' | 'agent'): Promise<string | undefined> {
+  async #published(as: 'server' | 'agent'): Promise<Published | undefined> {
     const answer = await this.#api.ask(as, { path: configMap })
-    return (answer?.body as { readonly data?: { readonly volumes?: string } } | undefined)?.data?.volumes
+    const { volumes, unpinned = '[]' } =
+      (answer?.body as { readonly data?: Partial<Published> } | undefined)?.data ?? {}
+    return volumes === undefined ? undefined : { volumes, unpinned }
   }
+}
+
+/** Lists as JSON. A node of 0.5.0 would call a volume without a node stranded, so those are apart. */
+interface Published {
+  readonly volumes: string
+  readonly unpinned: string
+}
+
+function volumesIn({ volumes, unpinned }: Published): readonly LocalVolume[] {
+  return [volumes, unpinned].flatMap((text) => JSON.parse(text) as readonly LocalVolume[])
+}
+
+function isBound(volumes: readonly LocalVolume[], claim: string): boolean {
+  return volumes.some((one) => one.claim === claim && !one.isReleased)
+}
+
+interface Claim extends Pick<KubeObject, 'metadata'> {
+  readonly spec?: { readonly volumeName?: string }
 }
 
 interface PodEvent {
@@ -265,6 +333,7 @@ function storageOf({ metadata: { namespace = '' }, spec }: KubeObject): readonly
 export function localVolumeOf({
   metadata: { name, creationTimestamp = '', annotations },
   spec,
+  status,
 }: PersistentVolume): LocalVolume | undefined {
   const nodes = (spec.nodeAffinity?.required?.nodeSelectorTerms ?? [])
     .flatMap(({ matchExpressions = [], matchFields = [] }) => [...matchExpressions, ...matchFields])
@@ -272,18 +341,25 @@ export function localVolumeOf({
       ({ key, operator }) => operator === 'In' && ['kubernetes.io/hostname', 'metadata.name'].includes(key),
     )
     .flatMap(({ values = [] }) => values)
-  const [node, other] = new Set(nodes)
-  if (node === undefined || other !== undefined) return undefined
+  const node = new Set(nodes).size === 1 ? nodes[0]! : ''
   const { claimRef, local, hostPath, storageClassName: storageClass = '', capacity, accessModes } = spec
+  if (node === '' && !(local ?? hostPath)) return undefined
+  const { persistentVolumeReclaimPolicy: reclaimPolicy } = spec
+  const provisioner = annotations?.[provisioners.key]
+  const isOfLocalPath = provisioner === provisioners.plain || provisioner === provisioners.guarded
   const isProvisioned =
-    claimRef !== undefined && directoryPattern.exec(basename(local?.path ?? ''))?.[1] === name
+    node !== '' && claimRef !== undefined && directoryPattern.exec(basename(local?.path ?? ''))?.[1] === name
   return {
     name,
     claim: claimRef === undefined ? '' : `${claimRef.namespace}/${claimRef.name}`,
     node,
     path: (local ?? hostPath)?.path ?? '',
     createdAt: Date.parse(creationTimestamp) / 1_000 || 0,
-    ...(isProvisioned && { shape: { storageClass, capacity: capacity?.storage ?? '', accessModes } }),
+    ...(isProvisioned && {
+      shape: { storageClass, capacity: capacity?.storage ?? '', accessModes, reclaimPolicy },
+    }),
+    ...((status?.phase === 'Released' || status?.phase === 'Failed') && { isReleased: true }),
+    ...(isOfLocalPath && { isGuarded: provisioner === provisioners.guarded }),
     ...(annotations?.[writersKey] && { writers: writersIn(annotations) }),
   }
 }

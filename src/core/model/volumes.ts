@@ -69,6 +69,8 @@ export interface VolumeShape extends ClaimMarks {
   readonly accessModes?: readonly string[] | undefined
   readonly storageClass: string
   readonly capacity: string
+  /** 0.5.0 records none. */
+  readonly reclaimPolicy?: string | undefined
 }
 
 /** A PersistentVolume whose data is on one node. */
@@ -76,6 +78,7 @@ export interface LocalVolume {
   readonly name: string
   /** `namespace/name`; empty if it was never bound. */
   readonly claim: string
+  /** Empty for a host path that is on whichever node its pod runs. */
   readonly node: string
   /** Empty if a driver keeps the data. */
   readonly path: string
@@ -85,6 +88,10 @@ export interface LocalVolume {
   readonly shape?: VolumeShape
   /** Its claim belongs to a pod, and ends with it. */
   readonly isEphemeral?: boolean
+  /** Its claim was deleted. Another claim may have that name by now. */
+  readonly isReleased?: boolean
+  /** Whether local-path leaves its deletion to muster. Left out if another provisioner has made it. */
+  readonly isGuarded?: boolean
   /** Those of its claim that begin with `muster/backup`. */
   readonly annotations?: Readonly<Record<string, string>>
   /** The id of the node that each of its last generations was on. Servers record it, and a name may be reused. */

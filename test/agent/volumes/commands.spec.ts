@@ -4,7 +4,13 @@ import { streamLines } from '../../../src/agent/api/respond.ts'
 import type { VolumeChange } from '../../../src/api/volume-resources.ts'
 import { leave } from '../../../src/client/leave.ts'
 import { Session } from '../../../src/client/session.ts'
-import { changeVolumes, discardVolume, recoverVolumes, submit } from '../../../src/client/volume-data.ts'
+import {
+  changeVolumes,
+  discardVolume,
+  listVolumeBackups,
+  recoverVolumes,
+  submit,
+} from '../../../src/client/volume-data.ts'
 import { backupOf } from '../../../src/agent/features/volumes/protection/survey.ts'
 import { realTime } from '../../../src/system/time.ts'
 import { muster } from '../../cli/fake-agent.ts'
@@ -181,6 +187,19 @@ it.each([
     code,
     stderr: expect.stringContaining('its annotation'),
   })
+})
+
+it("lists the backups of a claim's own volume, although a released one has its name", async () => {
+  const [old, own] = [{ ...list.items[0], name: 'pvc-old', isReleased: true }, list.items[0]]
+  const renamed = [
+    { ...backup, claim: 'shop/first' },
+    { ...backup, claim: 'shop/other', volume: old.name },
+  ]
+  const { session } = await newSession({
+    'GET /v1/volumes': () => ({ items: [old, own] }),
+    'GET /v1/volumes/backups': () => ({ items: renamed }),
+  })
+  expect((await listVolumeBackups(session, claim)).items).toMatchObject([{ claim: 'shop/first' }])
 })
 
 it('signs no command for a site below level 5', async () => {

@@ -169,7 +169,7 @@ it('moves a volume again that has come back during the drain, and reports the la
   let volume = volumeOn(a)
   const departure = new Departure({
     peers: peersOf([a, b]) as never,
-    inventory: { known: [], current: async () => [volume] },
+    inventory: { known: [], unguard: async () => undefined, current: async () => [volume] },
     evacuate: async (wanted) => {
       if (volume.path === pathOf(2)) throw new Error('no node fits')
       volume = wanted ? volumeOn(b, 1) : volumeOn(a, 2)

@@ -88,7 +88,7 @@ export function volumesProtected(
   const having = (...kinds: readonly VolumeItem['protection'][]): readonly VolumeItem[] =>
     items.filter(({ protection }) => kinds.includes(protection))
   const namesOf = (some: readonly VolumeItem[]): string =>
-    listed(some.map(({ name, claim, node }) => `${claim || name} on ${node}`))
+    listed(some.map(({ name, claim, node }) => `${claim || name}${node && ` on ${node}`}`))
   const filling = items.filter(({ isFilling }) => isFilling)
   if (filling.length > 0)
     return draft(

@@ -44,7 +44,12 @@ export interface VolumesFeature extends Serving<'volumes'> {
 export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | 'audit'>): VolumesFeature {
   const { root, config, kubernetes, time, view, logger, guardReset } = context
   const cache = new JsonCache<readonly LocalVolume[]>(join(root, config.stateDirectory, 'volumes.json'))
-  const inventory = new VolumeInventory({ ...context, volumes: kubernetes.volumes, cache })
+  const inventory = new VolumeInventory({
+    ...context,
+    volumes: kubernetes.volumes,
+    cache,
+    backups: () => (isTurnedOn(context) ? (blockerOf(context) ? 'unable' : 'on') : 'off'),
+  })
   let loading: Promise<Protection> | undefined
   let loaded: Protection | undefined
   const load = async (): Promise<Protection> => {
@@ -57,8 +62,11 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
     return (loaded = await loading)
   }
   const isUsed = (): boolean => inventory.known?.some(({ shape }) => shape) === true && !blockerOf(context)
-  const items = (current = view()): readonly VolumeItem[] =>
-    loaded?.present(inventory.items(current)) ?? inventory.items(current)
+  const items = (current = view()): readonly VolumeItem[] => {
+    const all = inventory.items(current)
+    if (loaded) return loaded.present(all)
+    return isUsed() || blockerOf(context) ? all : all.map((item) => ({ ...item, protection: 'unsupported' }))
+  }
   const list = async (): Promise<VolumeList> => {
     const isCurrent = await within(time, listMsMax, inventory.current()).catch(() => undefined)
     if (isUsed() || loaded)
@@ -204,11 +212,16 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
   }
 }
 
+function isTurnedOn({ config, glance }: Context): boolean {
+  return config.volumes?.isOn ?? levelOf(glance().chain.headers[0]?.header) >= defaultFromLevel
+}
+
 /** Why this node neither saves nor moves volumes. */
-function blockerOf({ config, glance, openVolumes }: Context): Fault | undefined {
-  const { headers, newest } = glance().chain
+function blockerOf(context: Context): Fault | undefined {
+  const { glance, openVolumes } = context
+  const { newest } = glance().chain
   if (newest === undefined) return { detail: 'there is no cluster yet', remedy: 'See `muster why`.' }
-  if (!(config.volumes?.isOn ?? levelOf(headers[0]?.header) >= defaultFromLevel))
+  if (!isTurnedOn(context))
     return {
       detail: 'volume backups are off',
       remedy: "Set `muster.volumes.backup: true` in the site's configuration.",

@@ -1,5 +1,6 @@
 import type { VolumeItem } from '../../../api/site-resources.ts'
 import type { DiskFindings, Kubernetes } from '../../../components/kubernetes.ts'
+import { guardChange } from '../../../core/backups/volume-release.ts'
 import { membersById } from '../../../core/model/member.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import { type LocalVolume, nowhere } from '../../../core/model/volumes.ts'
@@ -13,6 +14,7 @@ const settleMs = 60_000
 interface VolumeInventoryInit extends Uses<'glance' | 'now'> {
   readonly volumes: Kubernetes['volumes']
   readonly cache: JsonCache<readonly LocalVolume[]>
+  readonly backups: () => Parameters<typeof guardChange>[1]
 }
 
 /** Knows which node has which volume. The last list stays on disk, because it is needed most when the API is down. */
@@ -43,6 +45,11 @@ export class VolumeInventory {
     return (await this.#refresh()) ? this.#known : undefined
   }
 
+  /** On a server: lets the provisioner delete a released volume. */
+  async unguard(name: string): Promise<void> {
+    if (await this.#init.volumes.setGuarded(name, false)) await this.current()
+  }
+
   /** The other paths that this node's pods have mounted writably since the last call. Takes a second. */
   async mountedPaths(): Promise<readonly string[]> {
     const { chain, membership } = this.#init.glance()
@@ -53,12 +60,13 @@ export class VolumeInventory {
   items(view: NodeView): readonly VolumeItem[] {
     const { missing, orphaned } = this.#disk
     return [
-      ...(this.#known ?? []).map(({ name, claim, node, path, createdAt }): VolumeItem => ({
+      ...(this.#known ?? []).map(({ name, claim, node, path, createdAt, isReleased }): VolumeItem => ({
         name,
         claim,
         node,
         path,
         createdAt,
+        ...(isReleased && { isReleased }),
         ...(missing.some((one) => one.name === name) ? { state: 'missing' } : stateOfNode(node, view)),
       })),
       ...orphaned.map((volume): VolumeItem => ({ ...volume, state: 'orphaned' })),
@@ -71,7 +79,7 @@ export class VolumeInventory {
   }
 
   async #read(): Promise<boolean> {
-    const { volumes, cache, glance } = this.#init
+    const { volumes, cache, glance, backups } = this.#init
     const { chain, membership } = glance()
     const own = chain.newest && assignmentOf(chain.newest.plan.body, membership.self)
     if (own === undefined) {
@@ -86,7 +94,12 @@ export class VolumeInventory {
     this.#noteDisk(await volumes.inspect(listed, own.name))
     this.#known = listed
     await cache.save(listed)
-    if (own.role !== 'worker') await volumes.publish(listed)
+    if (own.role === 'worker') return true
+    for (const volume of listed) {
+      const isGuarded = guardChange(volume, backups())
+      if (isGuarded !== undefined) await volumes.setGuarded(volume.name, isGuarded)
+    }
+    await volumes.publish(listed)
     return true
   }
 
@@ -103,6 +116,7 @@ function stateOfNode(
   name: string,
   { chain, membership, door, spec, now, startedAt }: NodeView,
 ): Pick<VolumeItem, 'state' | 'isNodeOffline'> {
+  if (name === '') return { state: 'available' }
   if (name === nowhere) return { state: 'moving' }
   const owner = chain.newest?.plan.body.assignments.find((one) => one.name === name)
   if (owner === undefined || door.banned.includes(owner.nodeId)) return { state: 'stranded' }

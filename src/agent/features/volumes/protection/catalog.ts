@@ -40,6 +40,8 @@ export interface CatalogContent extends Origin {
   readonly network: string
   readonly node: string
   readonly shape: VolumeShape
+  /** The claim's hooks and other annotations for backups, encrypted with the password. */
+  readonly settings?: string | undefined
   /** The oldest first. */
   readonly snapshots: readonly Snapshot[]
   /** The file that names all others. */
@@ -80,9 +82,11 @@ const content = z.object({
     storageClass: name,
     capacity: name,
     accessModes: z.array(name).optional(),
+    reclaimPolicy: name.optional(),
     labels: words,
     annotations: words,
   }),
+  settings: z.base64().optional(),
   snapshots: z.array(
     z.object({
       id: hash,

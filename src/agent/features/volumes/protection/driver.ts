@@ -4,7 +4,7 @@ import { hasCode } from '../../../../errors/index.ts'
 import { Takeover } from '../../../operations/takeover.ts'
 import { awaitTurn } from '../../../operations/turn.ts'
 import { failure, type Fault, faultOf, watched, type Work } from '../work.ts'
-import { requireCatalog } from './catalog.ts'
+import { type Catalog, requireCatalog } from './catalog.ts'
 import { describe, type Item, type Journal, type Operation } from './journal.ts'
 import type { Kind, Messages, Taken } from './messages.ts'
 import type { Parts } from './parts.ts'
@@ -98,9 +98,10 @@ export class Driver {
             phase: 'done',
             fault: await (phase === 'commit' ? this.#commit(operation, work) : this.#undo(operation, work)),
           }
+        const items = phase === 'copy' ? await this.#withSettings(operation, work) : operation.items
         await (phase === 'copy' ? this.#copy(operation, work) : this.#stop(operation, work))
         await this.#checkClaims(operation)
-        return { phase: phase === 'copy' ? 'stop' : 'commit', message: '' }
+        return { phase: phase === 'copy' ? 'stop' : 'commit', items, message: '' }
       })
     } catch (error) {
       if (error === overtaken || stopped.aborted) throw error
@@ -111,6 +112,26 @@ export class Driver {
       await this.#record(operation, { message: `retrying: ${faultOf(error).detail}` })
       throw error
     }
+  }
+
+  /** A claim that is created again also gets the annotations that only the target can decrypt. */
+  async #withSettings(operation: Operation, work: Work): Promise<readonly Item[]> {
+    const items: Item[] = []
+    for (const item of operation.items) {
+      const { marks, source } = item
+      const catalog =
+        marks && typeof source === 'object' && requireCatalog(source.catalog, this.#parts.crypto)
+      if (!catalog || catalog.settings === undefined) items.push(item)
+      else {
+        const request = {
+          settings: catalog.settings,
+          password: await this.#passwordOf(operation, catalog, work),
+        }
+        const settings = await this.#ask(operation.to.id, 'settings', request, work)
+        items.push({ ...item, marks: { ...marks, annotations: { ...marks.annotations, ...settings } } })
+      }
+    }
+    return items
   }
 
   /** The pods run on. */
@@ -271,17 +292,24 @@ export class Driver {
   }
 
   async #stage(
-    { to, passwords, credentials }: Operation,
+    operation: Operation,
     { path }: Item,
     taken: Taken,
     isFinal: boolean,
     work: Work,
   ): Promise<void> {
-    const catalog = requireCatalog(taken.catalog, this.#parts.crypto)
-    const password =
-      passwords[catalog.id] ??
-      (await this.#ask(catalog.owner, 'share', { id: catalog.id, reader: to.id }, work))
+    const { to, credentials } = operation
+    const password = await this.#passwordOf(
+      operation,
+      requireCatalog(taken.catalog, this.#parts.crypto),
+      work,
+    )
     await this.#ask(to.id, 'stage', { ...taken, path, password, credentials, isFinal }, work)
+  }
+
+  /** Sealed to the target. */
+  async #passwordOf({ to, passwords }: Operation, { id, owner }: Catalog, work: Work): Promise<string> {
+    return passwords[id] ?? this.#ask(owner, 'share', { id, reader: to.id }, work)
   }
 
   async #checkClaims({ items }: Operation): Promise<void> {

@@ -42,6 +42,7 @@ import { Peers, type Responders } from './peers.ts'
 import { Precedence } from './precedence.ts'
 import { presentVolumes } from './present.ts'
 import { unsavedFault, withdrawnFault } from './provenance.ts'
+import { Reclaimer } from './reclaim.ts'
 import { hashOf, lostPacksMax, readFileList } from './repository.ts'
 import { Schedule } from './schedule.ts'
 import { RepositoryStore } from './store.ts'
@@ -116,6 +117,7 @@ export class Protection {
     const taker = new Taker(parts, copies, new Orders(parts, surveyor))
     const schedule = (this.#schedule = new Schedule({ ...parts, taker, copies, surveyor }))
     const operations = new Operations(parts, surveyor)
+    const reclaimer = new Reclaimer(parts, surveyor)
     const none = (): null => null
     this.responders = {
       ...localSteps(parts, taker, copies),
@@ -164,6 +166,7 @@ export class Protection {
         await this.#measure()
       }),
       ...copiers,
+      loop('volume-reclaim', 5_000, () => reclaimer.reclaimDue(work)),
       loop(
         'volume-upkeep',
         300_000,

@@ -2,6 +2,7 @@ import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts
 import { exists } from '../../../../system/files.ts'
 import { failure, type Work } from '../work.ts'
 import { requireCatalog } from './catalog.ts'
+import { openSettings } from './claim-settings.ts'
 import type { Copies } from './copies.ts'
 import { DirectCopies } from './direct.ts'
 import { pathAt } from './directories.ts'
@@ -12,7 +13,7 @@ import { unsavedFault } from './provenance.ts'
 import { stage } from './stage.ts'
 import type { Taker } from './taker.ts'
 
-type Step = 'draft' | 'release' | 'share' | 'stage' | 'send' | 'receive' | 'settle'
+type Step = 'draft' | 'release' | 'share' | 'stage' | 'send' | 'receive' | 'settings' | 'settle'
 
 /** What a node does to its own disk for a move or a restore. Only a server may ask: it can reach any volume through a pod. */
 export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Responders, Step | 'read'> {
@@ -91,6 +92,10 @@ export function localSteps(parts: Parts, taker: Taker, copies: Copies): Pick<Res
     stage: step<'stage'>(
       ({ path, catalog }) => [nameOf(path), requireCatalog(catalog, parts.crypto).volume],
       (body, work) => stage(parts, copies, body, work),
+    ),
+    settings: step<'settings'>(
+      () => [],
+      async ({ settings, password }) => openSettings(settings, await parts.unseal(password)),
     ),
     settle: step<'settle'>(
       ({ path }) => [nameOf(path)],

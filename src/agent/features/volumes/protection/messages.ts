@@ -62,6 +62,8 @@ export interface Messages {
   release: [{ paths: readonly string[]; isSaved: boolean }, readonly Taken[] | null]
   share: [{ id: string; reader: string }, string]
   stage: [Taken & { path: string; password: string; credentials: string; isFinal: boolean }, null]
+  /** Decrypts the `settings` of a catalog. */
+  settings: [{ settings: string; password: string }, Readonly<Record<string, string>>]
   /** `earlier`: the replaced directory that `place` gives this path. */
   settle: [
     {
@@ -183,6 +185,7 @@ export const schemas: {
   release: [z.object({ paths: z.array(path), isSaved: z.boolean() }), z.array(taken).nullable()],
   share: [z.object({ id, reader: text }), text],
   stage: [taken.extend({ path, password: text, credentials: text, isFinal: z.boolean() }), none],
+  settings: [z.object({ settings: text, password: text }), z.record(text.startsWith('muster/backup'), text)],
   settle: [
     z.object({
       path,

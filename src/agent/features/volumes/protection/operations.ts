@@ -278,7 +278,9 @@ export class Operations implements Controller {
 
   async #endPods({ volume, peer, ...found }: FoundDirectory): Promise<void> {
     const { objects, inventory } = this.#parts
-    const { claim } = inventory.known?.find(({ name }) => name === volume) ?? found
+    const known = inventory.known?.find(({ name }) => name === volume)
+    if (known?.isReleased) return
+    const { claim } = known ?? found
     for (const pod of await objects.pods([claim]))
       if (pod.claims.includes(claim) && pod.node === peer.name && !pod.isEnding)
         await objects.deletePod(pod, false)

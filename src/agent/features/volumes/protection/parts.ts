@@ -17,6 +17,8 @@ export interface Inventory {
   readonly known: readonly LocalVolume[] | undefined
   /** Asks the API. Undefined if it does not respond. */
   current(): Promise<readonly LocalVolume[] | undefined>
+  /** On a server: lets the provisioner delete a released volume. */
+  unguard(name: string): Promise<void>
 }
 
 /** What all classes of this folder share. */

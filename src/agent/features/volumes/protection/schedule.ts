@@ -1,4 +1,4 @@
-import { basename } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { policyOf, sharingPods } from '../../../../core/backups/volume-policy.ts'
 import type { LocalVolume } from '../../../../core/model/volumes.ts'
 import { backoffMs } from '../../../../system/backoff.ts'
@@ -60,7 +60,7 @@ export class Schedule {
         !this.#mayTry('backup', volume)
       )
         continue
-      await this.#take(await this.#groupOf(volume), 'scheduled', work).then(
+      await this.#takeWithOthers(volume, 'scheduled', work).then(
         () => (hasTaken = true),
         () => undefined,
       )
@@ -85,9 +85,9 @@ export class Schedule {
       const volume = own.find((one) => one.name === name)
       if (volume === undefined) throw failure(`the data of ${name} is not on this disk`)
       if (done.some((one) => one.name === name)) continue
-      const group = await this.#groupOf(volume)
-      taken.push(...(await this.#take(group, 'requested', work)))
-      done.push(...group)
+      const result = await this.#takeWithOthers(volume, 'requested', work)
+      taken.push(...result.taken)
+      done.push(...result.group)
     }
     const survey = await surveyor.take(patientAttempts)
     for (const task of ['peers', 'offsite'] as const)
@@ -111,12 +111,30 @@ export class Schedule {
     return found
   }
 
-  async #groupOf({ name }: LocalVolume): Promise<readonly LocalVolume[]> {
-    const names = sharingPods(
-      [name],
-      (await this.#parts.tools.users()).map(({ volumes }) => volumes),
+  /**
+   * With the other volumes of its pods. Without a pod, as between the runs of a CronJob, nothing shows which those are. So
+   * it is taken with all of its namespace that have none either, which pauses nothing.
+   */
+  async #takeWithOthers(
+    volume: LocalVolume,
+    purpose: 'scheduled' | 'requested',
+    work: Work,
+  ): Promise<{ readonly group: readonly LocalVolume[]; readonly taken: readonly Taken[] }> {
+    const pods = (await this.#parts.tools.users()).map(({ volumes }) => volumes)
+    const own = await this.#own()
+    const take = async (group: readonly LocalVolume[]) => ({
+      group,
+      taken: await this.#take(group, purpose, work),
+    })
+    const idle = own.filter(
+      ({ name, claim, isReleased }) =>
+        !isReleased && dirname(claim) === dirname(volume.claim) && !pods.flat().includes(name),
     )
-    return (await this.#own()).filter((one) => names.includes(one.name))
+    const names = sharingPods([volume.name], pods)
+    const sharing = own.filter(({ name }) => names.includes(name))
+    if (idle.length < 2 || !idle.some(({ name }) => name === volume.name)) return take(sharing)
+    // They may have nothing to do with each other, so one that fails must not cost the others their backups.
+    return take(idle).catch(() => take(sharing))
   }
 
   async #take(

@@ -1,6 +1,7 @@
 import type { VolumeBackup, VolumeIntent } from '../../../../api/volume-resources.ts'
 import type { ClaimingPod } from '../../../../components/volumes.ts'
 import { policyOf, sharingPods } from '../../../../core/backups/volume-policy.ts'
+import { awaitsLastBackup } from '../../../../core/backups/volume-release.ts'
 import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
 import { notYet } from '../../../api/respond.ts'
 import { failure, type Work } from '../work.ts'
@@ -41,8 +42,16 @@ export async function subjectsOf(
   const { inventory, objects, peers } = parts
   const volumes = (await inventory.current()) ?? notYet('The Kubernetes API is not responding.')
   const isRestore = intent.action === 'restore'
-  const isLocal = (claim: string): boolean => volumes.some((one) => one.claim === claim)
-  const nodeOf = (claim: string): string | undefined => volumes.find((one) => one.claim === claim)?.node
+  const nodeOf = (claim: string): string =>
+    volumes.find((one) => one.claim === claim && !one.isReleased)?.node ?? ''
+  const isLocal = (claim: string): boolean => nodeOf(claim) !== ''
+  const unsaved = volumes.find(
+    (one) =>
+      intent.claims.includes(one.claim) &&
+      awaitsLastBackup(one) &&
+      survey.nodes.some(({ name }) => name === one.node),
+  )
+  if (isRestore && unsaved) notYet(`The deleted claim ${unsaved.claim} is getting its last backup.`)
   const staysPut = (claim: string): boolean =>
     survey.nodes.some(({ name }) => name === nodeOf(claim) && name === (intent.to ?? name))
   const isAlone =

@@ -5,11 +5,12 @@ import { wrapFileKey } from '../../../../components/volumes.ts'
 import { inOrder } from '../../../../core/backups/volume-choice.ts'
 import { daySeconds, policyOf, retained } from '../../../../core/backups/volume-policy.ts'
 import type { NodeId } from '../../../../core/model/ids.ts'
-import type { LocalVolume, OpenRepository, SnapshotJob, VolumeShape } from '../../../../core/model/volumes.ts'
+import type { LocalVolume, OpenRepository, SnapshotJob } from '../../../../core/model/volumes.ts'
 import { exists, syncPath } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { failure, faultOf, watched, type Work } from '../work.ts'
-import { repositoryId, type Snapshot } from './catalog.ts'
+import { type Catalog, repositoryId, type Snapshot } from './catalog.ts'
+import { sealSettings } from './claim-settings.ts'
 import type { Copies } from './copies.ts'
 import { Hooks } from './hooks.ts'
 import type { Taken } from './messages.ts'
@@ -25,7 +26,7 @@ const marginBytes = { routine: 0, urgent: 50e6 }
 interface Change {
   readonly added?: Snapshot
   readonly dropped?: Snapshot | undefined
-  readonly shape?: VolumeShape | undefined
+  readonly described?: Pick<Catalog, 'shape' | 'settings'>
 }
 
 /** Writes this node's own repositories. In a volume, it changes only access times. Callers hold the locks of the volumes. */
@@ -126,7 +127,13 @@ export class Taker {
             kind: isBackup ? (purpose === 'scheduled' ? purpose : 'requested') : 'transit',
             ...(purpose === 'draft' && { isDraft: true }),
           },
-          shape: volume.shape,
+          // A move retains the volume meanwhile.
+          ...(purpose !== 'final' && {
+            described: {
+              shape: volume.shape!,
+              settings: sealSettings(volume.annotations, jobs[at]!.repository.password),
+            },
+          }),
         })
         taken.push({ catalog, snapshot: id })
         if (purpose === 'draft') this.#draftedAt.set(volume.name, pass.takenAt)
@@ -233,10 +240,7 @@ export class Taker {
     return repository
   }
 
-  async #publish(
-    repository: Repository,
-    { added, dropped, shape = repository.catalog!.shape }: Change = {},
-  ): Promise<string> {
+  async #publish(repository: Repository, { added, dropped, described }: Change = {}): Promise<string> {
     const { store, crypto, peers } = this.#parts
     const before = repository.catalog!
     const all = inOrder([...before.snapshots, ...(added ? [added] : [])]).filter(
@@ -248,6 +252,7 @@ export class Taker {
     )
     const draft = all.findLast(({ isDraft, clock }) => isDraft && store.clock - clock < daySeconds)
     const snapshots = all.filter((one) => kept.includes(one) || one === draft || one === all.at(-1))
-    return (await repository.publish({ ...before, network: peers.network, shape, snapshots }, crypto)).signed
+    return (await repository.publish({ ...before, ...described, network: peers.network, snapshots }, crypto))
+      .signed
   }
 }
