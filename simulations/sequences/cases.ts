@@ -3,7 +3,7 @@ import type { Overlap, Sequence, Step } from './sequence.ts'
 
 function fixed(
   name: string,
-  site: Pick<Sequence, 'nodes' | 'hasVoucher' | 'hasFolder' | 'hasShop'>,
+  site: Pick<Sequence, 'nodes' | 'hasVoucher' | 'hasFolder' | 'hasShop' | 'offsite' | 'losesDisk'>,
   ...steps: readonly (Step | OperationName)[]
 ): Sequence {
   return {
@@ -191,6 +191,31 @@ export const cases: readonly Sequence[] = [
       choices: { waitsMs },
     })),
   ),
+  fixed('volume-only-copy-is-called-protected', {
+    nodes: 1,
+    hasShop: true,
+    offsite: 'nowhere',
+    losesDisk: 'any',
+  }),
+  fixed('volume-off-site-is-the-same-disk', {
+    nodes: 1,
+    hasShop: true,
+    offsite: 'on each machine',
+    losesDisk: 'any',
+  }),
+  fixed(
+    'volume-copy-is-of-replaced-data',
+    { nodes: 1, hasShop: true, offsite: 'nowhere', losesDisk: 'any' },
+    'backup',
+    'volume restore',
+  ),
+  fixed('volume-one-machine-has-a-share', { nodes: 1, hasShop: true, losesDisk: 'any' }),
+  fixed('volume-server-of-two-is-lost', {
+    nodes: 2,
+    hasShop: true,
+    offsite: 'nowhere',
+    losesDisk: 'of the volumes',
+  }),
   fixed('volume-power-cuts', { nodes: 2, hasShop: true }, 'power cut at every step of a move'),
   fixed(
     'volume-bad-input',

@@ -48,7 +48,7 @@ export function seededWithShop(seed: number): Sequence {
   const names = [anything, shopOperations, anything, shopOperations].map(
     (pool) => pool[random.below(pool.length)]!,
   )
-  return { ...sequenceOf(`--shop --seed ${seed}`, seed, names), hasShop: true }
+  return { ...sequenceOf(`--shop --seed ${seed}`, seed, names), hasShop: true, losesDisk: 'any' }
 }
 
 /** Sequences in which each command directly follows each once. */

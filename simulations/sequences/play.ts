@@ -1,6 +1,7 @@
 import { mkdtempDisposableSync } from 'node:fs'
 import { join } from 'node:path'
 import { Violation } from './beliefs.ts'
+import { loseDisk } from './disk-loss.ts'
 import { checkFolder } from './folder.ts'
 import { operations } from './operations/all.ts'
 import { checkApps } from './operations/apps.ts'
@@ -37,6 +38,7 @@ async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
     await checkApps(owner)
     if (site.folder !== '') await checkFolder(owner, owner.pick(owner.nodes))
   }
+  if (sequence.losesDisk) await loseDisk(owner, sequence.losesDisk)
 }
 
 async function askWhy(site: Site): Promise<void> {

@@ -42,7 +42,11 @@ export interface Sequence {
   readonly hasFolder?: boolean
   /** The site runs a pod with volumes. */
   readonly hasShop?: boolean
+  /** Where the off-site directory is. Default: on a share. */
+  readonly offsite?: 'nowhere' | 'on each machine'
   readonly steps: readonly Step[]
+  /** After the steps, a machine is destroyed while the site calls its data safe. */
+  readonly losesDisk?: 'any' | 'of the volumes'
   /** Instead of steps. */
   readonly overlap?: Overlap
   /** Instead of steps: so many days of routine. */

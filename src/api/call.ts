@@ -81,9 +81,13 @@ function encode(
     const { piece, bytes } = input as ChunkUpload
     return ['POST', path.replace('{piece}', piece), bytes]
   }
-  if (route === 'POST /v1/backups/import') {
-    const { id, parts } = input as BackupUpload
-    return ['POST', `${path}?id=${id}`, Readable.from(parts, { objectMode: false })]
+  if (route === 'POST /v1/backups/import' || route === 'POST /v1/volumes/import/file') {
+    const { parts, ...query } = input as BackupUpload
+    return [
+      'POST',
+      `${path}?${new URLSearchParams(query).toString()}`,
+      Readable.from(parts, { objectMode: false }),
+    ]
   }
   if (route.startsWith('POST')) return ['POST', path, input ?? {}]
   const query = new URLSearchParams(input as Record<string, string> | undefined).toString()

@@ -663,6 +663,17 @@ export interface BackupQuery {
   readonly id: string
 }
 
+/** Says that an operator's computer has saved a backup, and at which absolute path. */
+export interface BackupReceipt extends BackupQuery {
+  readonly path: string
+}
+
+/** What a node makes of that. */
+export interface ReceiptResource extends Resource<'Receipt'> {
+  /** False: the node has that path itself, so the copy would be lost with it, and does not count. */
+  readonly isElsewhere: boolean
+}
+
 /** A backup file for a node. */
 export interface BackupUpload extends BackupQuery {
   readonly parts: AsyncIterable<Uint8Array>

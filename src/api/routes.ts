@@ -8,6 +8,7 @@ import type {
   BackupEvent,
   BackupList,
   BackupQuery,
+  BackupReceipt,
   BackupUpload,
   ChunkUpload,
   ConditionList,
@@ -24,6 +25,7 @@ import type {
   NetcheckResource,
   PeerList,
   PlanResource,
+  ReceiptResource,
   RecoveryResource,
   RegistryImageQuery,
   RegistryImageResource,
@@ -62,10 +64,15 @@ import type {
   VolumeCheck,
   VolumeCheckRequest,
   VolumeEvent,
+  VolumeExport,
+  VolumeFileUpload,
   VolumeHoldingList,
+  VolumeImport,
+  VolumeImportResource,
   VolumeIntent,
   VolumeProposal,
   VolumeQuery,
+  VolumeReceipt,
   VolumeSearch,
   VolumeSelection,
 } from './volume-resources.ts'
@@ -147,6 +154,14 @@ export interface Routes {
   'GET /v1/volumes/operation': Stream<VolumeEvent, VolumeQuery>
   /** The encrypted files of a restic repository. */
   'GET /v1/volumes/download': Stream<VolumeEvent, VolumeQuery>
+  /** The files of a repository that the caller lacks for a complete copy, `catalog.json` last. The result names all. */
+  'POST /v1/volumes/export': Stream<VolumeEvent<readonly string[]>, VolumeExport>
+  /** Lets such a copy count as one on another machine. */
+  'POST /v1/volumes/receipt': Call<ReceiptResource, VolumeReceipt>
+  /** Begins or ends the upload of a repository, for a restore. */
+  'POST /v1/volumes/import': Call<VolumeImportResource, VolumeImport>
+  /** Uploads a file that the node has asked for. The id and the name are the query; the body is the raw file. */
+  'POST /v1/volumes/import/file': Call<Resource<'ImportedFile'>, VolumeFileUpload>
   /** The latest certified plan. 404 if there is none yet. */
   'GET /v1/plan': Call<PlanResource>
   /** Why a node has its role and addresses. 404 if there is no plan yet. */
@@ -199,6 +214,8 @@ export interface Routes {
   'GET /v1/backups/download': Stream<BackupData, BackupQuery>
   /** Has a server take a backup now. */
   'POST /v1/backups': Stream<BackupEvent>
+  /** Lets a saved backup count as a copy on another machine. */
+  'POST /v1/backups/receipt': Call<ReceiptResource, BackupReceipt>
   /** Stores a backup file on this node for at least a day, for a restore. The id is the query; the body is the raw file. */
   'POST /v1/backups/import': Call<Resource<'ImportedBackup'>, BackupUpload>
   /** The applications, with their wanted and running versions. */

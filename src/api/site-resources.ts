@@ -315,6 +315,8 @@ export interface VolumeItem {
   readonly problem?: string
   readonly remedy?: string
   readonly backup?: VolumeBackup | undefined
+  /** Set if only an operator's computer protects it: when the backup there was taken, in seconds since 1970. */
+  readonly fetchedAt?: number
   /** What it takes on its disk, and whether that is more than 85% full. */
   readonly bytes?: number | undefined
   readonly isFilling?: boolean | undefined
@@ -326,7 +328,7 @@ export interface VolumeList extends Resource<'VolumeList'> {
   readonly source: 'cluster' | 'cache' | 'none'
   /** Whether this node backs up and moves volumes. */
   readonly hasBackups?: boolean
-  /** Set if the site has no other node and no off-site target. */
+  /** Set if the site has no other node, and no off-site target on another machine. */
   readonly isAlone?: boolean
   readonly items: readonly VolumeItem[]
 }

@@ -11,7 +11,7 @@ export interface VolumeBackup {
   readonly bytes: number
   /** The node that took it. */
   readonly node: string
-  /** The reachable nodes that have it, and `directory` or `s3` for off-site copies. A name may be followed by ` (damaged)`. */
+  /** The reachable nodes that have it, `directory` or `s3` for off-site copies, and `computer` for an operator's. A name may be followed by ` (damaged)`. */
   readonly places: readonly string[]
   /** restic's repository and snapshot, and the one directory in that. */
   readonly repository: string
@@ -160,6 +160,35 @@ export interface SignedVolumeCommand {
 /** The id of a move or a restore, or of a repository. */
 export interface VolumeQuery {
   readonly id: string
+}
+
+/** Asks for the files of a repository. */
+export interface VolumeExport extends VolumeQuery {
+  /** The first 16 digits of the names of those that the caller has. */
+  readonly have: readonly string[]
+}
+
+/** Says that an operator's computer has a repository with this snapshot, and at which absolute path. */
+export interface VolumeReceipt extends VolumeQuery {
+  readonly snapshot: string
+  readonly path: string
+}
+
+/** Offers a repository to a node: the content of its `catalog.json`. */
+export interface VolumeImport {
+  readonly catalog: string
+}
+
+/** The files of that repository which the node needs next. With none, it has the repository. */
+export interface VolumeImportResource extends Resource<'VolumeImport'> {
+  readonly id: string
+  readonly missing: readonly string[]
+}
+
+/** One of those files. */
+export interface VolumeFileUpload extends VolumeQuery {
+  readonly name: string
+  readonly parts: AsyncIterable<Uint8Array>
 }
 
 /** A line of a long request about volumes. `Data` continues the file of that name, in base64. */

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import { AgentError, callRoute, streamRoute } from '../api/call.ts'
 import type { BackupItem, BackupList, BackupReport } from '../api/resources.ts'
 import { apiVersion } from '../api/resources.ts'
@@ -120,11 +121,13 @@ export async function saveBackup(
   for (let tries = 1; ; tries++) {
     try {
       // The file is opened first, so that a wrong path fails before a backup is taken.
-      return await writeAtomically(path, async (append) => {
+      const saved = await writeAtomically(path, async (append) => {
         item ??= await (id === undefined ? takeBackup(session) : findBackup(session, id))
         for await (const part of checkedParts(session, item.id)) await append(part)
         return item
       })
+      await reportSaved(session, saved.id, path)
+      return saved
     } catch (error) {
       if (tries === saveTriesMax || !hasCode(error, 'ERR_AGENT_UNREACHABLE')) throw error
       // Only an agent that responds again is worth another try.
@@ -132,6 +135,18 @@ export async function saveBackup(
       session.emit({ type: 'backup-progress', message: 'the connection broke; retrying' })
     }
   }
+}
+
+/** The file is good even if the node does not learn of it. */
+async function reportSaved(session: Session, id: string, path: string): Promise<void> {
+  const receipt = await session.call('POST /v1/backups/receipt', { id, path: resolve(path) }).catch(() => {
+    session.signal.throwIfAborted()
+  })
+  if (receipt?.isElsewhere === false)
+    session.warn(
+      'backup-on-node',
+      `${path} is on the node itself, and would be lost with it: copy it to another machine`,
+    )
 }
 
 /** Opens a file, and describes it without its secrets. */

@@ -484,6 +484,15 @@ export class MusterClient {
     return saveBackup(this.#session(options), path, options.id)
   }
 
+  /** Updates the backups of all volumes in the directory `volumes` beside a backup file. `existing`: takes no new ones first. */
+  async saveVolumeBackups(
+    path: string,
+    options: RequestOptions & { readonly existing?: boolean | undefined } = {},
+  ): Promise<readonly VolumeBackup[]> {
+    const { fetchVolumes } = await import('./volume-copies.ts')
+    return fetchVolumes(this.#session(options), path, options.existing !== true)
+  }
+
   /** Decrypts a backup file with the operator key and verifies it. It needs no agent. */
   async verifyBackup(path: string, options?: RequestOptions): Promise<BackupReport> {
     const { verifyBackup } = await import('./backups.ts')

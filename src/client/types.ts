@@ -153,6 +153,7 @@ export type WarningCode =
   | 'token-exposed'
   | 'data-not-rolled-back'
   | 'volume-not-saved'
+  | 'backup-on-node'
   | 'token-rotated'
   | 'vouchers-disabled'
   | 'no-address-to-block'

@@ -144,11 +144,15 @@ export async function changeVolumes(
   return result
 }
 
-/** After etcd was restored: gives every volume its current data. One that fails is a warning, and its pods wait. */
+/**
+ * After etcd was restored: gives every volume its current data. One that fails is a warning, and its pods wait.
+ * @param supply brings the site the backups that it lacks
+ */
 export async function recoverVolumes(
   session: Session,
   lost: readonly string[],
   { credentials, backupKey }: VolumeOptions,
+  supply: (list: VolumeList) => Promise<void> = async () => undefined,
 ): Promise<void> {
   const read = (): Promise<VolumeList | undefined> =>
     session.call('GET /v1/volumes').catch(() => {
@@ -168,6 +172,7 @@ export async function recoverVolumes(
       'no volume was restored, because this node lacks restic or has volume backups off: check `muster volume list`',
     )
   if (!list?.hasBackups) return
+  await supply(list)
   const gone = new Set([
     nowhere,
     ...lost,

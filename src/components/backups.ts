@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileParts } from '../adapters/backups/file-check.ts'
+import { isOnMachine } from '../adapters/backups/on-machine.ts'
 import type { SealInput } from '../adapters/backups/seal.ts'
 import type { StatusFile } from '../adapters/backups/status-files.ts'
 import type { StoredBackup } from '../adapters/backups/store.ts'
@@ -37,6 +38,10 @@ export interface BackupFiles {
   readonly copyOffsite:
     | ((backup: StoredBackup, context: RetentionContext, signal: AbortSignal) => Promise<void>)
     | undefined
+  /** Whether a path exists here, and would be lost with this machine. */
+  isOnMachine(path: string): Promise<boolean>
+  /** Whether an off-site target is configured that outlives this machine. */
+  leavesMachine(): Promise<boolean>
   /** Undefined: the site leaves no status off-site. */
   readonly writeStatus?: ((file: StatusFile, signal: AbortSignal) => Promise<void>) | undefined
 }
@@ -98,6 +103,10 @@ export function createBackupFiles({
       )
       return secrets
     },
+    isOnMachine: (path) => isOnMachine(root, path),
+    leavesMachine: async () =>
+      config?.s3 !== undefined ||
+      (config?.directory !== undefined && !(await isOnMachine(root, config.directory))),
     copyOffsite:
       config === undefined
         ? undefined

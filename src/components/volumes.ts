@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path'
 import { unwrapFileKey } from '../adapters/backups/age-keys.ts'
+import { isOnMachine } from '../adapters/backups/on-machine.ts'
 import { bucketTarget, directoryTarget } from '../adapters/backups/volume-targets.ts'
 import { runProgram } from '../adapters/exec.ts'
 import { KubeApi } from '../adapters/k3s/kube-api.ts'
@@ -26,6 +27,8 @@ export interface VolumePorts {
   readonly objects: VolumeObjects
   /** The off-site targets; the bucket with another key, if one is given. */
   readonly targets: (credentials?: S3Credentials) => readonly OffsiteTarget[]
+  /** Whether a path exists here, and would be lost with this machine. */
+  readonly isOnMachine: (path: string) => Promise<boolean>
   /** Opens what was sealed to this node. */
   readonly unseal: (sealed: string) => Promise<string>
 }
@@ -52,9 +55,17 @@ export function createVolumePorts(init: {
     archives: new Tar(hasSystemd),
     objects: new VolumeObjects(new KubeApi(layoutUnder(root), '127.0.0.1')),
     targets: (credentials) => [
-      ...(backup?.directory === undefined ? [] : [directoryTarget(join(root, backup.directory))]),
+      ...(backup?.directory === undefined
+        ? []
+        : [
+            {
+              ...directoryTarget(join(root, backup.directory)),
+              isOnMachine: () => isOnMachine(root, backup.directory!),
+            },
+          ]),
       ...(backup?.s3 === undefined ? [] : [bucketTarget({ ...backup.s3, ...credentials }, environment)]),
     ],
+    isOnMachine: (path) => isOnMachine(root, path),
     unseal: async (sealed) => {
       const secret = await unwrapFileKey(sealed, seed)
       if (secret === undefined) throw new Error('the password is not sealed to this node')

@@ -38,7 +38,11 @@ beforeAll(async () => {
   for (const each of [site, other]) {
     await each.pass()
     for (const [index, { backups }] of each.nodes.entries()) {
-      const routes = { ...backupRoutes(backups, realTime), 'GET /v1/status': () => ({}) }
+      const routes = {
+        ...backupRoutes(backups, realTime),
+        'GET /v1/status': () => ({}),
+        'GET /v1/volumes': () => ({ items: [] }),
+      }
       const server = new ApiServer(routes as unknown as Handlers, socketOf(each, index))
       await server.start()
       servers.push(server)
@@ -212,7 +216,7 @@ describe('the command', () => {
     const path = fileAt('saved.age')
     expect(await run(path, '--id', id.slice(0, 8))).toMatchObject({
       code: 0,
-      stderr: expect.stringContaining('volumes are not') as string,
+      stdout: expect.stringContaining('Saved backup') as string,
     })
     expect(readFileSync(path).equals(readFileSync(file))).toBe(true)
     expect((await run(path)).code).toBe(2)

@@ -187,6 +187,7 @@ export class BackupSite implements AsyncDisposable {
       files: node.files,
       offsiteMs: this.#offsite?.offsiteMs,
       offsiteRetry: new JsonCache(join(node.root, 'offsite-retry.json')),
+      fetched: new JsonCache(join(node.root, 'backup-fetched.json')),
       crypto: node.crypto,
       distribution: {
         snapshot: async () =>

@@ -7,11 +7,13 @@ import type { Machine } from '../site/machine.ts'
 
 // What several operations need before their command.
 
-export function siteFile(token: string, { voucher = '', backup = '' } = {}): string {
+export function siteFile(
+  token: string,
+  { voucher = '', backup = '', directory = '/mnt/share' } = {},
+): string {
   return `#cloud-config
 muster:
-  token: ${token}${voucher && `\n  voucher: ${voucher}`}
-  backup: { directory: /mnt/share${backup} }
+  token: ${token}${voucher && `\n  voucher: ${voucher}`}${directory && `\n  backup: { directory: ${directory}${backup} }`}
   timers: { probe_interval: 2s, dead_after: 12s, promote_after: 1s, boot_grace: 5s }
 install: { bind_mounts: [/mnt/share] }
 write_files:
@@ -27,7 +29,7 @@ export function save(path: string, text: string): string {
 
 export async function bootstrap(
   owner: Owner,
-  { nodes, hasVoucher = false, hasFolder = false, days }: Sequence,
+  { nodes, hasVoucher = false, hasFolder = false, days, offsite }: Sequence,
 ): Promise<void> {
   const token = await owner.must(`token new --expect ${nodes} --operator-key first.key`)
   await owner.keepKey('first.key')
@@ -35,6 +37,7 @@ export async function bootstrap(
   const file = siteFile(token, {
     voucher: hasVoucher ? await owner.must(line) : '',
     backup: days ? ', keep_releases: 7' : '',
+    ...(offsite && { directory: offsite === 'nowhere' ? '' : '/var/lib/rancher' }),
   })
   if (hasFolder) await adopt(owner, file, 'first.key')
   const members = idsOf(await installAll(owner, file, nodes))

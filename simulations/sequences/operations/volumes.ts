@@ -13,7 +13,7 @@ import { nodes } from './nodes.ts'
 import { settings } from './settings.ts'
 
 /** Waits until no move is under way, and the pod runs. Returns its node. The shop itself checks the data. */
-function shopRuns(owner: Owner): Promise<Machine> {
+export function shopRuns(owner: Owner): Promise<Machine> {
   const shop = owner.site.shop!
   return owner.until(() => {
     const objects = JSON.stringify(shop.objects)

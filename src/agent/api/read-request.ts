@@ -35,6 +35,8 @@ const releasesCodec: Codec<ReleasesRequest> = structWith(
   { source: text(textBytesMax) },
 )
 
+const savedPath = z.string().min(1).max(4_096)
+
 type Reader<Request> = (incoming: IncomingMessage, url: URL) => Request | Promise<Request>
 
 const appRequest = json(z.strictObject({ submission: z.string() }), '{"submission": "<JSON>"}')
@@ -101,12 +103,26 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
     'POST /v1/volumes/command': json(z.custom<SignedVolumeCommand>(), '{}'),
     'GET /v1/volumes/operation': (_, url) => ({ id: url.searchParams.get('id') ?? '' }),
     'GET /v1/volumes/download': (_, url) => ({ id: url.searchParams.get('id') ?? '' }),
-    'GET /v1/backups/download': (_, url) => ({ id: backupIdOf(url) }),
-    'POST /v1/backups/import': (incoming, url) => ({
-      id: backupIdOf(url),
-      // The response must still be sent if the reader gives up.
-      parts: { [Symbol.asyncIterator]: () => incoming.iterator({ destroyOnReturn: false }) },
+    'POST /v1/volumes/export': json(
+      z.strictObject({ id: z.string(), have: z.array(z.string()) }),
+      '{"id": "<hex>", "have": ["<hex>"]}',
+    ),
+    'POST /v1/volumes/receipt': json(
+      z.strictObject({ id: z.string().regex(/^[\da-f]{32}$/), snapshot: z.string(), path: savedPath }),
+      '{"id": "<hex>", "snapshot": "<hex>", "path": "/home/me/volumes"}',
+    ),
+    'POST /v1/volumes/import': json(z.strictObject({ catalog: z.string() }), '{"catalog": "<JSON>"}'),
+    'POST /v1/volumes/import/file': (incoming, { searchParams }) => ({
+      id: searchParams.get('id') ?? '',
+      name: searchParams.get('name') ?? '',
+      parts: partsOf(incoming),
     }),
+    'POST /v1/backups/receipt': json(
+      z.strictObject({ id: z.string().regex(/^[\da-f]{64}$/), path: savedPath }),
+      '{"id": "<hex>", "path": "/home/me/site.age"}',
+    ),
+    'GET /v1/backups/download': (_, url) => ({ id: backupIdOf(url) }),
+    'POST /v1/backups/import': (incoming, url) => ({ id: backupIdOf(url), parts: partsOf(incoming) }),
     'POST /v1/apps': appRequest,
     'POST /v1/apps/diff': appRequest,
     'POST /v1/apps/upload': json(
@@ -138,6 +154,11 @@ export async function readRequest(
 /** Decodes `SignedRequestBody.signed`. The core verifies the signature. Throws ERR_USAGE. */
 export function decodeSigned(hex: string): SignedStatement {
   return decoded('signed request', () => decodeStrict(signedStatementCodec, Buffer.from(hex, 'hex')))
+}
+
+/** The response must still be sent if the reader gives up. */
+function partsOf(incoming: IncomingMessage): AsyncIterable<Uint8Array> {
+  return { [Symbol.asyncIterator]: () => incoming.iterator({ destroyOnReturn: false }) }
 }
 
 function backupIdOf({ searchParams }: URL): string {

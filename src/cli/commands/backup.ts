@@ -10,15 +10,17 @@ import { agentFlags, type Command, type Invocation, outputFlag } from '../comman
 import { backupKeyFlags, signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
 
-const volumesNote = 'Persistent volumes are not in a backup: `muster volume list` shows their own.'
+const volumesNote =
+  'The data of volumes is not in this file, but in the directory `volumes` beside it, if there is one.'
 
 const create: Command = {
   path: ['backup', 'create'],
   subject: 'agent',
-  summary: 'Take a backup of the cluster and save it to a file',
+  summary: 'Take a backup of the cluster and its volumes, and save it on this computer',
   description: `The file has the etcd snapshot, the credentials of k3s, the plan and the site's configuration, encrypted to the
-operator keys. Persistent volumes are not in it. Any node can be asked. With --host, the file is written on this
-computer. The cluster also takes backups automatically: --id saves one of those, and works without quorum.
+operator keys. The encrypted backups of the volumes go to the directory \`volumes\` beside it, which later runs only bring
+up to date. Any node can be asked. With --host, both are written on this computer. The cluster also takes backups
+automatically: --id saves one of those, with the last backups of the volumes, and works without quorum.
 \`muster backup FILE\` does the same, so without FILE the file is named \`create\`.`,
   positionals: [{ name: 'FILE', optional: true }],
   flags: {
@@ -27,6 +29,7 @@ computer. The cluster also takes backups automatically: --id saves one of those,
       value: 'ID',
       summary: 'save this backup from `muster backup list` instead of a new one',
     },
+    'no-volumes': { type: 'boolean', summary: 'do not save the backups of volumes' },
     force: { type: 'boolean', summary: 'replace FILE if it exists' },
     ...agentFlags,
   },
@@ -131,7 +134,16 @@ async function save(invocation: Invocation): Promise<void> {
   })
   const facts = `${isPinned ? 'pinned' : `revision ${revision}`}, ${bytesText(bytes)}, taken ${dateText(takenAt)}`
   terminal.stdout.write(`Saved backup ${id.slice(0, 12)} to ${path} (${facts}).\n`)
-  terminal.stderr.write(`${volumesNote}\n`)
+  if (flags.isSet('no-volumes')) return
+  const { volumesBeside } = await import('../../client/volume-copies.ts')
+  const volumes = await client.saveVolumeBackups(path, {
+    ...optionsOf(invocation),
+    existing: flags.isSet('id'),
+  })
+  for (const volume of volumes)
+    terminal.stdout.write(
+      `Saved the volume ${volume.claim} to ${volumesBeside(path)} (${bytesText(volume.bytes)}, taken ${dateText(volume.takenAt)}).\n`,
+    )
 }
 
 async function list(invocation: Invocation): Promise<void> {

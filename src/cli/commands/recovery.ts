@@ -31,7 +31,8 @@ export const recoveryCommands: readonly Command[] = [
     summary: 'Restore the Kubernetes objects from a backup file, on new machines or in a running cluster',
     description: `On new machines, boot them first: they bootstrap an empty cluster, which the backup then replaces. The file is verified
 and compared with the cluster before anything changes. The API is down during the restore, and all pods restart after
-it. Volumes whose data is gone then come back from their own backups.`,
+it. Volumes whose data is gone then come back from their own backups: on the nodes, off-site, or in the directory
+\`volumes\` beside FILE.`,
     positionals: [{ name: 'FILE' }],
     flags: {
       lost: lostFlag,

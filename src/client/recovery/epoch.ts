@@ -1,4 +1,5 @@
 import type { RecoveryNode, RecoveryResource, StatusResource } from '../../api/resources.ts'
+import type { VolumeList } from '../../api/site-resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { EtcdSource } from '../../core/model/statement.ts'
@@ -9,6 +10,7 @@ import { rotateToken } from '../access.ts'
 import { findBackup, listBackups, type OpenedBackup, openBackup, uploadBackup } from '../backups.ts'
 import type { Session } from '../session.ts'
 import type { RecoverOptions, RecoveryResult, RekeyOptions, RestoreOptions, WaitOptions } from '../types.ts'
+import { supplyVolumes } from '../volume-copies.ts'
 import { recoverVolumes } from '../volume-data.ts'
 import { waitFor } from '../wait.ts'
 import { checkFit, mayHaveReplacedKeys } from './fit.ts'
@@ -51,8 +53,10 @@ export async function restore(
   await untilBootstrapped(session, path, options)
   const site = await readSite(session).catch(options.backupKey === undefined ? explainOtherKey : undefined)
   const running = runningRestore(site)
+  const supply = (list: VolumeList): Promise<void> =>
+    supplyVolumes(session, { path, manifest: backup.manifest }, list)
   if (running?.backup === backup.id && (running.newKeys || options.rekey !== true))
-    return followWithVolumes(session, site, options)
+    return followWithVolumes(session, site, options, supply)
   checkLost(site, options.lost ?? [])
   const first = firstServerOf(
     site,
@@ -63,7 +67,7 @@ export async function restore(
   await review(session, site, { ...intent, action: 'restore' }, describeOutdated(outdated))
   await uploadBackup(session, path)
   await withdrawOutdated(session, site.history, outdated)
-  return followWithVolumes(session, (await beginWithReturned(session, site, intent)).site, options)
+  return followWithVolumes(session, (await beginWithReturned(session, site, intent)).site, options, supply)
 }
 
 /** A busy node can look unreachable for a moment. Its return changes nothing that was confirmed, if the source is a file. */
@@ -270,10 +274,11 @@ async function followWithVolumes(
   session: Session,
   begun: RecoveryResource,
   options: RestoreOptions,
+  supply?: (list: VolumeList) => Promise<void>,
 ): Promise<RecoveryResult> {
   const result = await followRestore(session, begun, options)
   const lost = (options.lost ?? []).flatMap((word) => matching(word, begun.items).map(({ name }) => name))
-  await recoverVolumes(session, lost, options)
+  await recoverVolumes(session, lost, options, supply)
   if (options.releases !== undefined)
     await (await import('../apps/requests.ts')).supplyReleases(session, options.releases)
   return result

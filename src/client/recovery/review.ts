@@ -127,7 +127,7 @@ async function describeVolumes(
     isForeign && [
       'Volumes',
       areRestored
-        ? 'They then come back from their off-site backups.'
+        ? 'They then come back from their backups, off-site or beside the file.'
         : "The backup's local volumes have no data here. `muster get volumes` lists them afterwards.",
     ],
   ]

@@ -7,6 +7,9 @@ export const daySeconds: number = 24 * hourSeconds
 export const weekSeconds: number = 7 * daySeconds
 export const monthSeconds: number = 31 * daySeconds
 
+/** For so long, the copy on its owner's computer protects a site that has no other place. */
+export const fetchedCountsSeconds: number = weekSeconds
+
 /** What the annotations of a claim ask for. */
 export interface VolumePolicy {
   readonly isOn: boolean

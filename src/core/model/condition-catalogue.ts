@@ -1421,7 +1421,7 @@ export const conditionCatalogue = {
   },
   BackedUp: {
     meaning:
-      'Whether the cluster has a recent [backup](../guides/backups.md) on enough nodes. Persistent volumes are not in it. Shown once the cluster is active; it never affects readiness.',
+      'Whether the cluster has a recent [backup](../guides/backups.md) that survives the loss of any one machine. Persistent volumes are not in it. Shown once the cluster is active; it never affects readiness.',
     cases: [
       {
         status: 'true',
@@ -1452,6 +1452,13 @@ export const conditionCatalogue = {
         reasons: ['OffsiteFailed'],
         cause: 'The copy to the configured directory or S3 bucket failed. The server retries with backoff.',
         action: 'Check `muster.backup` in the configuration, and that the servers can write there.',
+      },
+      {
+        status: 'false',
+        reasons: ['OnlyCopy'],
+        cause:
+          'The backup would be lost with one machine. No second node has it, no off-site target is on another machine, and no operator has saved one within a week.',
+        action: 'Run `muster backup create site.age` on your computer, or add a node or an off-site target.',
       },
       { status: 'unknown', reasons: ['FirstPending'], cause: 'The first backup has not been taken yet.' },
       {
@@ -1499,14 +1506,31 @@ export const conditionCatalogue = {
   },
   VolumesProtected: {
     meaning:
-      'Whether every [local volume](../guides/volumes.md) has a recent backup, and room to grow. Shown only if there are any; it never affects readiness.',
+      'Whether every [local volume](../guides/volumes.md) has a recent backup that survives the loss of any one machine, and room to grow. Shown only if there are any; it never affects readiness.',
     cases: [
-      { status: 'true', reasons: ['Protected'], cause: 'No backup has failed or is overdue.' },
+      {
+        status: 'true',
+        reasons: ['Protected'],
+        cause: 'Every backup has a copy on another machine, and none has failed or is overdue.',
+      },
       {
         status: 'false',
         reasons: ['VolumesUnprotected'],
         cause: 'A backup or its copy has failed or is overdue, or a claim has an invalid annotation.',
         action: 'Follow the hint, then run `muster volume backup`.',
+      },
+      {
+        status: 'false',
+        reasons: ['OnlyCopy'],
+        cause:
+          "The site has one machine and no off-site target on another, and no operator has saved the volumes' backups within a week.",
+        action: 'Run `muster backup create site.age` on your computer, or add a node or an off-site target.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['Pending'],
+        cause:
+          'A volume is new or is moving, or its node is gone, and no recent backup of it is on another machine.',
       },
       {
         status: 'false',
@@ -1519,7 +1543,7 @@ export const conditionCatalogue = {
         status: 'unknown',
         reasons: ['Off'],
         cause:
-          'The site has not turned volume backups on, lacks restic or an operator key, or has volumes of another kind.',
+          'The site has not turned volume backups on, lacks restic or an operator key, or has volumes of another kind. Or annotations turn off the backups of all volumes.',
         action: 'Set `muster.volumes.backup: true`, and install restic.',
       },
     ],

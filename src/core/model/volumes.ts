@@ -7,6 +7,9 @@ export const storeDirectory = '/var/lib/rancher/muster/volumes'
 /** A volume that moves names this node, which does not exist, so that its pods are scheduled nowhere. */
 export const nowhere = 'moving.muster.invalid'
 
+/** The place of a copy that `muster backup create` has fetched. */
+export const computer = 'computer'
+
 /** local-path names volume, namespace and claim. Each move or restore adds a generation and its own id. */
 export const directoryPattern: RegExp =
   /^(pvc-[0-9a-f-]{36})_([a-z0-9-]+)_([a-z0-9.-]+)(?:_(\d{1,9})-[0-9a-f]{8})?$/
@@ -211,4 +214,6 @@ export interface OffsiteTarget {
   /** A bucket's key may only upload, so a bucket has neither of these. */
   has?(name: string): Promise<boolean>
   remove?(name: string): Promise<void>
+  /** A directory on one of the node's own disks gets its copies, but protects nothing. */
+  isOnMachine?(): Promise<boolean>
 }

@@ -15,6 +15,12 @@ export interface BackedUpInput {
   readonly ageMs: number
   /** For how long there have been too few holders. */
   readonly shortForMs: number
+  /** For how long no second node has had it. */
+  readonly aloneForMs?: number
+  /** Whether an off-site target outlives this machine. Undefined: that is not known yet. */
+  readonly hasOffsite?: boolean | undefined
+  /** The second at which the backup on an operator's computer was taken, if there is a recent one. */
+  readonly fetchedAt?: number | undefined
 }
 
 /** Whether fewer nodes hold the latest backup than could, or only one although the cluster has more. */
@@ -54,10 +60,37 @@ export function backedUp(input: BackedUpInput): ConditionDraft {
     return draft('BackedUp', 'false', 'TrialFailed', summary, hint)
   }
   const offsite = survey.holders.find(({ isServer, shown }) => isServer && shown.offsiteFault !== undefined)
-  if (offsite === undefined) return draft('BackedUp', 'true', 'BackupCurrent', summary)
+  if (offsite === undefined) return unlessOnlyCopy(input, summary)
   const message = `${summary} The off-site copy failed on ${offsite.name}: ${offsite.shown.offsiteFault}.`
   return draft('BackedUp', 'false', 'OffsiteFailed', message, 'Check `muster.backup` in the configuration.')
 }
+
+function unlessOnlyCopy(input: BackedUpInput, summary: string): ConditionDraft {
+  const { survey, aloneForMs = 0, hasOffsite, fetchedAt } = input
+  const isAlone = survey.nodes.length === 1 || aloneForMs > graceMs
+  if (!isAlone || hasOffsite !== false) return draft('BackedUp', 'true', 'BackupCurrent', summary)
+  if (fetchedAt !== undefined && survey.latest !== undefined) {
+    const behindMs = Math.max(0, survey.latest.takenAt - fetchedAt) * 1_000 + input.ageMs
+    const age = behindMs < 60_000 ? 'less than a minute' : roughly(behindMs)
+    return draft(
+      'BackedUp',
+      'true',
+      'BackupCurrent',
+      `${summary} The copy on an operator's computer is ${age} old.`,
+    )
+  }
+  return draft(
+    'BackedUp',
+    'false',
+    'OnlyCopy',
+    `The only copy of the cluster's backup is on one machine. ${summary}`,
+    onlyCopyHint,
+  )
+}
+
+/** Also for volumes, so that `muster why` prints it once. */
+export const onlyCopyHint: string =
+  'Run `muster backup create site.age` on your computer, at least once a week. Or add a node, or an off-site target on another machine in `muster.backup`.'
 
 const takeHint = 'Run `muster backup FILE` on a server to see why it cannot take one.'
 

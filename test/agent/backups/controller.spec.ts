@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { BackupItem } from '../../../src/api/resources.ts'
 import { newOperatorKey } from '../../../src/client/operator.ts'
 import { BackupSite, inParts, secrets, snapshotOf, spoil } from '../../support/backup-site.ts'
@@ -300,6 +300,42 @@ describe('a trial restore', () => {
   })
 })
 
+describe('a backup that would be lost with one machine', () => {
+  it("does not count, until it is on an operator's computer, and then for a week", async () => {
+    await using site = await started(1, 1)
+    const node = site.node(0)
+    const [{ id }] = (await listOf(site)) as [BackupItem]
+    writeFileSync(join(node.root, 'site.age'), '')
+    expect(await node.backups.noteFetched(id, '/site.age')).toBe(false)
+    expect(node.backups.condition).toMatchObject({ status: 'false', reason: 'OnlyCopy' })
+    expect(await node.backups.noteFetched(id, '/home/owner/site.age')).toBe(true)
+    await site.stop(node)
+    site.start(node)
+    await site.pass(minuteMs)
+    expect(node.backups.condition).toMatchObject({
+      status: 'true',
+      message: expect.stringContaining('computer') as string,
+    })
+    using _ = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 7 * 24 * hourMs)
+    expect(node.backups.condition?.reason).toBe('OnlyCopy')
+  })
+
+  it('does not count in an off-site directory on that machine', async () => {
+    await using site = await started(1, 1, '/var')
+    expect(readdirSync(join(site.node(0).root, 'var')).some((name) => name.endsWith('.age'))).toBe(true)
+    expect(site.node(0).backups.condition?.reason).toBe('OnlyCopy')
+  })
+
+  it('does not count once the other node has been off for ten minutes', async () => {
+    await using site = await started(2, 1)
+    await site.stop(site.node(1))
+    await site.pass(minuteMs)
+    expect(site.node(0).backups.condition?.status).toBe('true')
+    await site.pass(11 * minuteMs)
+    expect(site.node(0).backups.condition?.reason).toBe('OnlyCopy')
+  })
+})
+
 it('an off-site directory gets the same file once it exists, and only backups are pruned there', async () => {
   await using site = await started(1, 1, '/share')
   await site.stop(site.node(0))
@@ -311,7 +347,8 @@ it('an off-site directory gets the same file once it exists, and only backups ar
     message: expect.stringContaining('/share') as string,
   })
   const share = join(root, 'share')
-  mkdirSync(share)
+  mkdirSync(join(site.directory, 'nas'))
+  symlinkSync(join(site.directory, 'nas'), share)
   await site.pass(minuteMs)
   expect(backups.condition?.status).toBe('true')
   const [name = ''] = readdirSync(share)

@@ -173,6 +173,7 @@ function screensAreTrue(site: Site, said: Said): Promise<readonly string[]> {
     ...(isShort && lost === 'removed' ? ['MembersHeard'] : []),
     ...(reasons.includes('removed') ? ['Admission'] : []),
     ...(site.hasKnocked ? ['PeersTrusted'] : []),
+    ...(site.members.size === 1 ? ['BackedUp', 'VolumesProtected'] : []),
   ]
   return ofEach([...site.members.keys(), ...site.outside.keys()], async (host) => {
     const status = said.get(host)

@@ -10,6 +10,7 @@ import { isRolloutWaiting, requestProgress } from '../../../core/backups/schedul
 import type { ShownBackups } from '../../../core/backups/shown.ts'
 import type { DataOrigin, K3sSecrets } from '../../../core/k3s/types.ts'
 import { accessOf } from '../../../core/model/access.ts'
+import { historyOf } from '../../../core/model/epoch.ts'
 import type { Hash } from '../../../core/model/ids.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import type { ClusterPlan } from '../../../core/model/plan.ts'
@@ -22,6 +23,7 @@ import type { Controller } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { Holdings } from './holdings.ts'
 import { Job } from './job.ts'
+import { OutsideCopies, type OutsideInit } from './outside.ts'
 import type { SealerInit } from './sealer.ts'
 import { causeOf, failed, noOperator, Sealer } from './sealer.ts'
 import { contextOf, SituationTracker } from './situation.ts'
@@ -45,6 +47,7 @@ export interface BackupControllerInit
   extends
     Pick<SealerInit, 'state' | 'siteConfig' | 'recoveryKeys' | 'view' | 'crypto'>,
     Pick<TakerInit, 'offsiteRetry' | 'offsiteMs'>,
+    Pick<OutsideInit, 'fetched'>,
     Uses<'logger' | 'time' | 'signal' | 'connected' | 'chunks'> {
   readonly files: BackupFiles
   readonly distribution: Pick<Distribution, 'snapshot' | 'rehearse'>
@@ -67,6 +70,8 @@ export class BackupController implements Backups, Controller {
   readonly #trials: Trials
   readonly #taker: Taker
   readonly #tracker: SituationTracker
+  readonly #outside: OutsideCopies
+  readonly #locating: Job
   readonly #copying: Job
   readonly #upkeep: Job
   readonly #requesting: Job
@@ -108,6 +113,8 @@ export class BackupController implements Backups, Controller {
       retryMs: 5 * upkeepMs,
       onError: warn('BackupsNotPruned', 'cannot keep backups'),
     })
+    this.#outside = new OutsideCopies(init)
+    this.#locating = new Job({ now, retryMs: 0, onError: () => undefined })
     this.#requesting = new Job({ now, retryMs: 0, onError: () => undefined })
   }
 
@@ -124,7 +131,12 @@ export class BackupController implements Backups, Controller {
   /** Resolves when the work under way has ended. */
   async settled(): Promise<void> {
     await this.#load()
-    await Promise.all([this.#taker.settled(), this.#copying.settled, this.#upkeep.settled])
+    await Promise.all([
+      this.#taker.settled(),
+      this.#copying.settled,
+      this.#locating.settled,
+      this.#upkeep.settled,
+    ])
   }
 
   readChunk(chunk: Hash): Promise<Uint8Array | undefined> {
@@ -134,7 +146,12 @@ export class BackupController implements Backups, Controller {
   /** Undefined unless this node is in an active cluster. */
   get condition(): ConditionDraft | undefined {
     const situation = this.#situation()
-    return situation && this.#tracker.condition(situation, this.#plan!)
+    if (situation === undefined) return undefined
+    const fetchedAt = this.#outside.fetchedAt(historyOf(this.#plan!.header))
+    return this.#tracker.condition(situation, this.#plan!, {
+      hasOffsite: this.#outside.hasOffsite,
+      fetchedAt,
+    })
   }
 
   /** Whether a reboot for a rollout should wait for a backup. */
@@ -160,6 +177,13 @@ export class BackupController implements Backups, Controller {
   async import(parts: AsyncIterable<Uint8Array>, id: Hash): Promise<void> {
     await this.#load()
     await this.#store(parts, { id, isImported: true, isUrgent: true })
+  }
+
+  /** An operator has saved a backup at this path of their computer. Returns whether that is another machine. */
+  async noteFetched(id: Hash, path: string): Promise<boolean> {
+    const item = (await this.list()).find((one) => one.id === id)
+    if (item === undefined) throw notFound(id, 'no reachable node has it')
+    return this.#outside.note(item, this.#plan ? historyOf(this.#plan.header) : '', path)
   }
 
   /** Has a fresh backup taken: by this node if it can, or else by a server. */
@@ -235,6 +259,7 @@ export class BackupController implements Backups, Controller {
         .catch((error: unknown) => logger.warn({ reason: 'BackupLost' }, causeOf(error)))
       await this.#trials.load()
       await this.#taker.load()
+      await this.#outside.load()
       this.#isLoaded = true
     })()
     return this.#loading
@@ -261,6 +286,7 @@ export class BackupController implements Backups, Controller {
 
   async #keepUp(plan: ClusterPlan): Promise<void> {
     this.#upkeepAt = this.#init.time.now() + upkeepMs
+    this.#locating.offer(() => this.#outside.checkOffsite())
     this.#hasRoom = await this.#holdings.hasRoom()
     await this.#holdings.checkDue(this.#init.signal)
     await this.#holdings.prune(contextOf(plan))

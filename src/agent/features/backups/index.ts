@@ -19,6 +19,7 @@ export function backupsFeature(
     ...context,
     files: context.backupFiles,
     offsiteRetry: new JsonCache(join(context.root, context.config.stateDirectory, 'offsite-retry.json')),
+    fetched: new JsonCache(join(context.root, context.config.stateDirectory, 'backup-fetched.json')),
     offsiteMs: context.config.backup?.offsiteMs,
     state: context.store,
     view: context.glance,
@@ -55,6 +56,11 @@ export function backupRoutes(backups: BackupController, time: Time): Serving<'ba
         }, signal)
         send({ kind: 'Done', item })
       }),
+    'POST /v1/backups/receipt': async ({ id, path }) => ({
+      apiVersion,
+      kind: 'Receipt',
+      isElsewhere: await backups.noteFetched(id, path),
+    }),
     'POST /v1/backups/import': async ({ id, parts }) => {
       await backups.import(parts, id).catch(async (error: unknown) => {
         // The client sees no response before it has sent everything.

@@ -1,4 +1,4 @@
-import { backedUp, isShortOfHolders } from '../../../core/status/backups.ts'
+import { backedUp, type BackedUpInput, isShortOfHolders } from '../../../core/status/backups.ts'
 import type { KnownBackup } from '../../../core/backups/manifest.ts'
 import { latestFirst } from '../../../core/backups/manifest.ts'
 import type { RetentionContext } from '../../../core/backups/retention.ts'
@@ -32,6 +32,7 @@ export class SituationTracker {
   /** The latest backup, and the instant at which it was taken; without one, at which the wait for it began. */
   #latest: { readonly backup: ShownBackup | undefined; readonly at: number } | undefined
   #shortSince: number | undefined
+  #aloneSince: number | undefined
 
   constructor(crypto: Crypto, time: Time) {
     this.#crypto = crypto
@@ -60,9 +61,21 @@ export class SituationTracker {
     return { ...this.#known, ageMs: now - (this.#latest?.at ?? now), uptimeMs: now - this.#startedAt }
   }
 
-  condition({ survey, ageMs }: Situation, plan: ClusterPlan): ConditionDraft {
+  condition(
+    { survey, ageMs }: Situation,
+    plan: ClusterPlan,
+    outside: Pick<BackedUpInput, 'hasOffsite' | 'fetchedAt'>,
+  ): ConditionDraft {
     const shortForMs = this.#time.now() - (this.#shortSince ?? Number.POSITIVE_INFINITY)
-    return backedUp({ survey, ageMs, shortForMs, hasOperator: accessOf(plan.body).operators.length > 0 })
+    const aloneForMs = this.#time.now() - (this.#aloneSince ?? Number.POSITIVE_INFINITY)
+    return backedUp({
+      ...outside,
+      survey,
+      ageMs,
+      shortForMs,
+      aloneForMs,
+      hasOperator: accessOf(plan.body).operators.length > 0,
+    })
   }
 
   /** The last backup of the current epoch among these. A banned server's does not count. */
@@ -82,6 +95,8 @@ export class SituationTracker {
     const { latest: backup } = survey
     const isShort = backup !== undefined && isShortOfHolders(survey)
     this.#shortSince = isShort ? (this.#shortSince ?? now) : undefined
+    const isAlone = backup !== undefined && survey.holders.length < 2
+    this.#aloneSince = isAlone ? (this.#aloneSince ?? now) : undefined
     const before = this.#latest
     if (before !== undefined && before.backup?.id === backup?.id) return
     const isSuccessor =

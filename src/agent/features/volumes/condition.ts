@@ -1,4 +1,5 @@
 import type { VolumeItem } from '../../../api/site-resources.ts'
+import { onlyCopyHint } from '../../../core/status/backups.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { draft } from '../../../core/status/condition-log.ts'
 import { counted, listed } from '../../../core/status/phrases.ts'
@@ -108,6 +109,11 @@ export function volumesProtected(
       `${counted(unprotected.length, 'volume')} unprotected: ${namesOf(unprotected)}. ${first.claim}: ${first.problem}.`,
       first.remedy,
     )
+  const local = having('local')
+  if (local.length > 0) {
+    const message = `The only copy of the backups of ${namesOf(local)} is on the same machine.`
+    return draft('VolumesProtected', 'false', 'OnlyCopy', message, onlyCopyHint)
+  }
   const unsupported = having('unsupported')
   if (unsupported.length > 0)
     return draft(
@@ -116,14 +122,31 @@ export function volumesProtected(
       'Off',
       `Not backed up: ${namesOf(unsupported)}. muster saves only the \`local\` volumes of local-path. Give a storage class of your own the annotation \`defaultVolumeType: local\` and create its claims again, or save them with another tool.`,
     )
-  const caveat =
-    having('local').length > 0
-      ? ', but only to the same machine: add a node, or an off-site target in `muster.backup`'
-      : ''
+  // Those that have lost their node are the matter of VolumesAvailable.
+  const open = having('pending', 'unprotected', undefined)
+  if (open.length > 0)
+    return draft(
+      'VolumesProtected',
+      'unknown',
+      'Pending',
+      `No recent backup of ${namesOf(open)} is known to be on another machine.`,
+    )
+  const saved = having('protected')
+  if (saved.length === 0)
+    return draft(
+      'VolumesProtected',
+      'unknown',
+      'Off',
+      `Not backed up: ${namesOf(items)}. An annotation turns backups off.`,
+    )
+  const oldest = Math.min(...saved.flatMap(({ fetchedAt }) => fetchedAt ?? []))
+  const fetched = Number.isFinite(oldest)
+    ? ` If this machine is lost, an operator's computer has the data as of ${new Date(oldest * 1_000).toISOString().replace('.000', '')}.`
+    : ''
   return draft(
     'VolumesProtected',
     'true',
     'Protected',
-    `${having('protected', 'local').length} of ${counted(items.length, 'volume')} backed up${caveat}.`,
+    `${saved.length} of ${counted(items.length, 'volume')} backed up.${fetched}`,
   )
 }

@@ -15,6 +15,7 @@ import { notYet, streamLines } from '../../api/respond.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import { volumesAvailable, volumesProtected } from './condition.ts'
 import { VolumeInventory } from './inventory.ts'
+import type { Export, ExportedFile } from './protection/exports.ts'
 import type { Protection } from './protection/index.ts'
 import type { Parts } from './protection/parts.ts'
 import { StartGuard } from './start-guard.ts'
@@ -99,6 +100,22 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
           .then((protection) => run(protection, { signal, report }, send))
           .catch(explain),
       })
+    })
+  const sendFiles = <Result>(
+    response: ServerResponse,
+    id: string,
+    choose: (files: Export) => AsyncGenerator<ExportedFile, Result>,
+  ): Promise<void> =>
+    stream(response, async (protection, work, send) => {
+      const files = choose(await protection.export(id, work))
+      for (;;) {
+        const next = await files.next()
+        if (next.done) return next.value
+        const [name, content] = next.value
+        for (let at = 0; at < content.length; at += lineBytes)
+          if (!send({ kind: 'Data', name, data: content.toString('base64', at, at + lineBytes) }))
+            await once(response, 'drain', work)
+      }
     })
   context.volumeExchange.serve(async (request, from) => {
     const response = await load().then(
@@ -201,13 +218,29 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
       'GET /v1/volumes/operation': (query, response) =>
         stream(response, (protection, work) => protection.askServer('follow', query, work)),
       'GET /v1/volumes/download': ({ id }, response) =>
-        stream(response, async (protection, work, send) => {
-          for await (const [name, content] of protection.download(id, work))
-            for (let at = 0; at < content.length; at += lineBytes)
-              if (!send({ kind: 'Data', name, data: content.toString('base64', at, at + lineBytes) }))
-                await once(response, 'drain', work)
-          return null
-        }),
+        sendFiles(response, id, (files) => files.forRestore()),
+      'POST /v1/volumes/export': ({ id, have }, response) =>
+        sendFiles(response, id, (files) => files.forCopy(have)),
+      'POST /v1/volumes/receipt': async (receipt) => ({
+        apiVersion,
+        kind: 'Receipt',
+        isElsewhere: await (await load()).noteFetched(receipt).catch(explain),
+      }),
+      'POST /v1/volumes/import': async ({ catalog }) => ({
+        apiVersion,
+        kind: 'VolumeImport',
+        ...(await (await load()).imports.offer(catalog).catch(explain)),
+      }),
+      'POST /v1/volumes/import/file': async (upload) => {
+        try {
+          await (await load()).imports.receive(upload)
+        } catch (error) {
+          // The client sees no response before it has sent everything.
+          for await (const _ of upload.parts);
+          explain(error)
+        }
+        return { apiVersion, kind: 'ImportedFile' }
+      },
     },
   }
 }

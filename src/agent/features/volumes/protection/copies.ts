@@ -1,8 +1,9 @@
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { VolumeCheck } from '../../../../api/volume-resources.ts'
+import type { VolumeCheck, VolumeReceipt } from '../../../../api/volume-resources.ts'
 import type { Hash, NodeId } from '../../../../core/model/ids.ts'
 import {
+  computer,
   directoryOf,
   type LocalVolume,
   type OffsiteTarget,
@@ -40,9 +41,15 @@ export class Copies {
   readonly #uploads = new Locks()
   /** The catalog that each off-site target has, by repository. */
   readonly #uploaded = new WeakMap<Repository, Readonly<Record<string, Catalog>>>()
+  /** The kinds of the off-site targets that the last upload has found on this very machine. */
+  readonly #onMachine = new Set<string>()
 
   constructor(parts: Parts) {
     this.#parts = parts
+  }
+
+  get hasOffsite(): boolean {
+    return this.#parts.targets().some(({ kind }) => !this.#onMachine.has(kind))
   }
 
   readChunk(chunk: Hash): Promise<Uint8Array | undefined> {
@@ -216,6 +223,8 @@ export class Copies {
           work.report(`copying the backup of ${catalog.claim} off-site`)
           try {
             await upload(repository, catalog, target, { ...this.#parts, signal: work.signal })
+            if (await target.isOnMachine?.()) this.#onMachine.add(target.kind)
+            else this.#onMachine.delete(target.kind)
             this.#uploaded.set(repository, { ...this.#uploaded.get(repository), [target.kind]: catalog })
           } catch (error) {
             // A later backup may have deleted files of this one.
@@ -294,11 +303,25 @@ export class Copies {
     })
   }
 
-  /** When the last backup at each off-site target was taken. */
+  /** On the owner. Returns whether the operator's copy is on another machine. */
+  async noteFetched({ id, snapshot, path }: VolumeReceipt, { signal }: Work): Promise<boolean> {
+    const { store, locks, isOnMachine } = this.#parts
+    const repository = store.find(id)
+    const found = repository?.catalog?.snapshots.find((one) => one.id === snapshot)
+    if (!repository || !found) throw failure('the backup is gone')
+    if (await isOnMachine(path)) return false
+    await locks.hold([repository.catalog!.volume], signal, () =>
+      repository.note({ fetchedAt: found.takenAt }),
+    )
+    return true
+  }
+
+  /** When the last backup at each place outside the site was taken. */
   offsiteOf(repository: Repository): Readonly<Record<string, number>> {
     const entries = Object.entries(this.#uploaded.get(repository) ?? {})
-    return Object.fromEntries(
-      entries.map(([kind, catalog]) => [kind, backupsIn(catalog).at(-1)?.takenAt ?? 0]),
-    )
+      .filter(([kind]) => !this.#onMachine.has(kind))
+      .map(([kind, catalog]) => [kind, backupsIn(catalog).at(-1)?.takenAt ?? 0] as const)
+    const { fetchedAt } = repository.notes
+    return { ...Object.fromEntries(entries), ...(fetchedAt !== undefined && { [computer]: fetchedAt }) }
   }
 }

@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import { buffer } from 'node:stream/consumers'
 import type { OperationItem, VolumeItem } from '../../../../api/site-resources.ts'
 import type {
   OutdatedVolumes,
@@ -8,6 +7,7 @@ import type {
   VolumeCheck,
   VolumeCheckRequest,
   VolumeHolding,
+  VolumeReceipt,
   VolumeSearch,
   VolumeSelection,
 } from '../../../../api/volume-resources.ts'
@@ -20,7 +20,6 @@ import { listed } from '../../../../core/status/phrases.ts'
 import { usage } from '../../../../errors/index.ts'
 import { exists } from '../../../../system/files.ts'
 import { JsonCache } from '../../../../system/json-cache.ts'
-import { sha256InPool } from '../../../../system/sha256.ts'
 import { within } from '../../../../system/time.ts'
 import { type Controller, Wakeup } from '../../../runtime/controller.ts'
 import type { Context } from '../../../runtime/feature.ts'
@@ -29,7 +28,9 @@ import { backupsIn, requireCatalog } from './catalog.ts'
 import { Copies } from './copies.ts'
 import { Departure } from './departure.ts'
 import { Directories } from './directories.ts'
+import { Export } from './exports.ts'
 import { Holdings } from './holdings.ts'
+import { Imports } from './imports.ts'
 import { Journal } from './journal.ts'
 import { LaterData } from './later-data.ts'
 import { localSteps } from './local-steps.ts'
@@ -43,7 +44,6 @@ import { Precedence } from './precedence.ts'
 import { presentVolumes } from './present.ts'
 import { unsavedFault, withdrawnFault } from './provenance.ts'
 import { Reclaimer } from './reclaim.ts'
-import { hashOf, lostPacksMax, readFileList } from './repository.ts'
 import { Schedule } from './schedule.ts'
 import { RepositoryStore } from './store.ts'
 import { backupOf, backupsOf, patientAttempts, Surveyor } from './survey.ts'
@@ -100,6 +100,7 @@ export async function startProtection(
 export class Protection {
   readonly responders: Responders
   readonly controllers: readonly Controller[]
+  readonly imports: Imports
   readonly #parts: Parts
   readonly #copies: Copies
   readonly #presented = new Memo<readonly VolumeItem[]>()
@@ -113,6 +114,7 @@ export class Protection {
     const { store, peers, signal } = (this.#parts = parts)
     const copies = (this.#copies = new Copies(parts))
     const surveyor = (this.#surveyor = new Surveyor(parts))
+    this.imports = new Imports(parts)
     this.#holdings = new Holdings(parts)
     const taker = new Taker(parts, copies, new Orders(parts, surveyor))
     const schedule = (this.#schedule = new Schedule({ ...parts, taker, copies, surveyor }))
@@ -129,6 +131,7 @@ export class Protection {
         if (catalog.owner !== from) throw failure('only its owner may change a repository')
         return copies.hold(catalog, work).then(none)
       },
+      receipt: (receipt, work) => copies.noteFetched(receipt, work),
       backUp: ({ volumes }, work) => schedule.request(volumes, work),
       verify: async ({ volume, credentials }, work) => {
         const repository = taker.current(volume)
@@ -185,8 +188,7 @@ export class Protection {
   }
 
   get isAlone(): boolean {
-    const { peers, targets } = this.#parts
-    return peers.all.length === 1 && targets().length === 0
+    return this.#parts.peers.all.length === 1 && !this.#copies.hasOffsite
   }
 
   /** By the last survey. */
@@ -359,34 +361,19 @@ export class Protection {
     }
   }
 
-  /** The files of a repository, still encrypted, each from any node that has it intact. */
-  async *download(id: string, work: Work): AsyncGenerator<readonly [name: string, content: Buffer]> {
-    const { copies } = await this.#surveyor.take(patientAttempts)
-    const same = copies
-      .filter(({ catalog }) => catalog.id === id)
-      .toSorted((a, b) => b.catalog.serial - a.catalog.serial)
-    const catalog = same[0]?.catalog
-    if (catalog === undefined) throw failure('no reachable node has this backup')
-    const read = async (name: string): Promise<Buffer> => {
-      for (const { holder } of same) {
-        const content = await buffer(this.#copies.sourceAt(holder!, id, work)(name)).catch(() => undefined)
-        if (content && (await sha256InPool(content)) === hashOf(name, catalog)) return content
-      }
-      throw failure(
-        `no reachable node has an intact copy of ${name.slice(0, 20)}`,
-        'Retry: a later backup may have replaced it.',
-      )
-    }
-    yield ['password.age', Buffer.from(catalog.sealed, 'hex')]
-    let lost = 0
-    // Snapshots first, which the next backup may forget.
-    for (const [name] of readFileList(await read(catalog.list[0])).toReversed())
-      try {
-        yield [name, await read(name)]
-      } catch (error) {
-        // restic fails if the backup needs it.
-        if (!name.startsWith('data/') || ++lost > lostPacksMax) throw error
-      }
+  async export(id: string, work: Work): Promise<Export> {
+    return new Export(id, await this.#surveyor.take(patientAttempts), this.#copies, work)
+  }
+
+  /** Tells the node that writes a repository that an operator has a copy. Returns whether that is on another machine. */
+  async noteFetched(receipt: VolumeReceipt): Promise<boolean> {
+    const { peers, signal } = this.#parts
+    const owner = this.#surveyor.last?.copies.find(({ catalog }) => catalog.id === receipt.id)?.catalog.owner
+    if (owner === undefined || !peers.find(owner)?.isConnected)
+      throw failure('the node of this backup is not reachable')
+    const isElsewhere = await peers.ask(owner, 'receipt', receipt, { signal, report: () => undefined })
+    await this.#surveyor.take()
+    return isElsewhere
   }
 
   async #report(): Promise<Report> {
@@ -416,6 +403,7 @@ export class Protection {
               serial: one.catalog.serial,
               offsite: this.#copies.offsiteOf(one),
               isDamaged: one.notes.isDamaged,
+              isImported: one.notes.isImported,
             }
           : [],
       ),

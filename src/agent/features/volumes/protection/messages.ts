@@ -6,6 +6,7 @@ import type {
   VolumeCommand,
   VolumeIntent,
   VolumeProposal,
+  VolumeReceipt,
   VolumeSelection,
 } from '../../../../api/volume-resources.ts'
 import { repositoryFile } from '../../../../core/backups/volume-choice.ts'
@@ -30,7 +31,8 @@ export interface Report {
     readonly id: string
     readonly serial: number
     readonly isDamaged?: boolean | undefined
-    /** When the last backup at each off-site target was taken. */
+    readonly isImported?: boolean | undefined
+    /** When the last backup at each off-site target, and on an operator's computer, was taken. */
     readonly offsite: Readonly<Record<string, number>>
   }[]
 }
@@ -48,6 +50,8 @@ export interface Messages {
   /** The range under which the chunk exchange serves a file. A node of 0.5.0 offers one only with `takesRanges`. */
   offer: [{ id: string; name: string; takesRanges?: boolean | undefined }, string]
   hold: [{ catalog: string }, null]
+  /** Returns whether the copy is on another machine. */
+  receipt: [VolumeReceipt, boolean]
   backUp: [{ volumes: readonly string[] }, readonly Taken[]]
   verify: [{ volume: string; credentials?: VolumeIntent['credentials'] }, readonly VolumeCheck[]]
   /** A part of a held directory's archive in base64, for the node that `send` has named. Empty at its end. */
@@ -154,6 +158,7 @@ const report = z.object({
         id,
         serial: z.int(),
         isDamaged: z.boolean().optional(),
+        isImported: z.boolean().optional(),
         offsite: z.record(text.max(16), z.int()),
       }),
     )
@@ -170,6 +175,7 @@ export const schemas: {
     text.regex(/^[0-9a-f]{64}$/),
   ],
   hold: [z.object({ catalog: text }), none],
+  receipt: [z.object({ id, snapshot: text, path: text }), z.boolean()],
   backUp: [z.object({ volumes: z.array(text) }), z.array(taken)],
   verify: [
     z.object({ volume: text, credentials: intent.shape.credentials }),

@@ -218,6 +218,13 @@ async function chooseBackups(
       `\`muster volume list ${lacking}\` shows those on the reachable nodes. To start empty, delete the claim and create it again.`,
     )
   for (const [index, { claim, volume }] of subjects.entries()) {
+    const sources = found.copies.filter(({ catalog }) => catalog.id === chosen[index]!.repository)
+    const isFromComputer = sources.length > 0 && sources.every(({ isImported }) => isImported)
+    if (isFromComputer && fault !== '' && at === undefined && intent.fromNode === undefined)
+      throw failure(
+        `${claim} may have a later backup off-site than the one from your computer, but those cannot be read: ${fault}`,
+        `Pass a key that may read them with --s3-credentials FILE. To go on without them, pass --from-node ${sources[0]!.catalog.owner}.`,
+      )
     const old = withdrawnData(found, volume)
     const isOld = old && directoryOf(chosen[index]!.directory).generation <= old.generation
     if (isOld && fault !== '' && at === undefined && intent.fromNode === undefined)

@@ -1,8 +1,9 @@
 import type { VolumeItem } from '../../../../api/site-resources.ts'
 import type { VolumeBackup } from '../../../../api/volume-resources.ts'
 import { lastBackup } from '../../../../core/backups/volume-choice.ts'
-import { policyOf } from '../../../../core/backups/volume-policy.ts'
-import { directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import { fetchedCountsSeconds, policyOf } from '../../../../core/backups/volume-policy.ts'
+import { computer, directoryOf, type LocalVolume } from '../../../../core/model/volumes.ts'
+import { onlyCopyHint } from '../../../../core/status/backups.ts'
 import type { Fault } from '../work.ts'
 import { pathAt } from './directories.ts'
 import { unsavedFault, withdrawnFault } from './provenance.ts'
@@ -19,7 +20,7 @@ interface Situation {
   readonly volumes: readonly LocalVolume[]
   /** Seconds since 1970. */
   readonly now: number
-  /** Whether the site has no other node and no off-site target. */
+  /** Whether the site has no other node, and no off-site target on another machine. */
   readonly isAlone: boolean
 }
 
@@ -78,7 +79,7 @@ function protectionOf(
   backups: readonly VolumeBackup[],
   fault: Fault | undefined,
   { now, isAlone, survey }: Situation,
-): Pick<VolumeItem, 'protection' | 'problem' | 'remedy'> {
+): Pick<VolumeItem, 'protection' | 'problem' | 'remedy' | 'fetchedAt'> {
   const { isOn, everySeconds, mistakes } = policyOf(annotations)
   const unprotected = (problem: string, remedy = 'Run `muster volume backup` to see why.') =>
     ({ protection: 'unprotected', problem, remedy }) as const
@@ -102,9 +103,18 @@ function protectionOf(
       ? peer.name
       : [],
   )
+  if (recent.length > 0 && isAlone) {
+    const fetched = lastBackup(own.filter(({ places }) => places.includes(computer)))
+    return fetched && now - fetched.takenAt < fetchedCountsSeconds
+      ? { protection: 'protected', fetchedAt: fetched.takenAt }
+      : {
+          protection: 'local',
+          problem: 'the only copy of its backups is on the same machine',
+          remedy: onlyCopyHint,
+        }
+  }
   if (recent.some((one) => one.places.some((place) => ![node, one.node, ...keepers].includes(place))))
     return { protection: 'protected' }
-  if (recent.length > 0 && isAlone) return { protection: 'local' }
   if (Math.abs(now - createdAt) < graceSeconds) return { protection: 'pending' }
   if (recent.length > 0)
     return unprotected(

@@ -22,8 +22,9 @@ export function provenanceOf(
   { node, directory, snapshot }: { node: NodeId; directory: string; snapshot?: string },
   { peers, survey, volume }: Evidence,
 ): Provenance {
+  const copies = survey.copies.filter(({ isImported }) => !isImported)
   const holdersOf = (id?: string): readonly NodeId[] =>
-    survey.copies.flatMap(({ holder, catalog: { owner, snapshots } }) =>
+    copies.flatMap(({ holder, catalog: { owner, snapshots } }) =>
       holder &&
       owner === node &&
       snapshots.some((one) => one.directory === directory && one.id === (id ?? one.id))
@@ -35,7 +36,7 @@ export function provenanceOf(
   const isOtherNodes = writer !== undefined && writer !== node
   // A ban stops no upload, but what a node holds is from before it.
   if (peers.banned.includes(node) && holdersOf(snapshot).length === 0)
-    return isOtherNodes || survey.copies.some(({ catalog }) => catalog.volume === volume?.name)
+    return isOtherNodes || copies.some(({ catalog }) => catalog.volume === volume?.name)
       ? 'refuted'
       : 'unproven'
   // Each holder has checked with the cluster that the volume was on that node.

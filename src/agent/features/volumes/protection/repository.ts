@@ -32,6 +32,10 @@ export interface Notes {
   readonly isDamaged?: boolean
   /** Its volume's backups go to another repository. */
   readonly isReplaced?: boolean
+  /** When the last backup that an operator's computer has was taken, in seconds since 1970. */
+  readonly fetchedAt?: number
+  /** An operator has uploaded it, so no node has checked with the cluster who wrote it. */
+  readonly isImported?: boolean
   /** restic may have replaced files that the catalog names. */
   readonly isPruning?: boolean
   readonly prunedAt?: number
@@ -190,6 +194,11 @@ export class Repository {
     if (lost > 0) return
     if (isThorough || catalog.signed !== this.catalog?.signed) await this.#adopt(catalog)
     if (isThorough) await this.note({ isSuspect: false, isDamaged: false })
+  }
+
+  /** Stores one file of a catalog that is still to be adopted. */
+  add(file: RepositoryFile, catalog: Catalog, source: FileSource, signal: AbortSignal): Promise<void> {
+    return this.#fetch(file, catalog, [source], signal)
   }
 
   /** On a holder: a file stays for a week after the owner has dropped it, so that an owner cannot erase its history quickly. */

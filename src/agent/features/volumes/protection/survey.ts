@@ -22,6 +22,8 @@ export interface Copy {
   readonly holder?: NodeId
   /** A restore may still try it, but it protects nothing. */
   readonly isDamaged?: boolean | undefined
+  /** Like an off-site copy, it is no evidence that its owner had the volume. */
+  readonly isImported?: boolean | undefined
   readonly offsite?: Report['repositories'][number]['offsite']
 }
 
@@ -99,10 +101,10 @@ export class Surveyor {
     const before = this.last?.copies.filter(({ holder }) => holder === peer.id) ?? []
     const known = [...store.all, ...before].map(({ catalog }) => catalog)
     const copies: Copy[] = []
-    for (const { id, serial, offsite, isDamaged } of repositories) {
+    for (const { id, serial, offsite, isDamaged, isImported } of repositories) {
       const catalog =
         known.find((one) => one?.id === id && one.serial === serial) ?? readCatalog(await fetch(id), crypto)
-      if (catalog) copies.push({ catalog, place: peer.name, holder: peer.id, offsite, isDamaged })
+      if (catalog) copies.push({ catalog, place: peer.name, holder: peer.id, offsite, isDamaged, isImported })
     }
     return {
       nodes: [{ ...peer, spareBytes }],
@@ -164,7 +166,7 @@ export function provenGeneration({ nodes, directories, copies }: Survey, volume:
       {
         nodes,
         directories: directories.filter(({ peer }) => peer.id === id),
-        copies: copies.filter(({ holder }) => holder === id),
+        copies: copies.filter(({ holder, isImported }) => holder === id && !isImported),
       },
       volume,
     )
