@@ -194,7 +194,10 @@ export const areas: Readonly<Record<string, Area>> = {
   gitops: { paths: [feature('rollout-object'), 'src/adapters/k3s/rollout-*.ts'], parts: ['lab-gitops'] },
   registries: { paths: ['src/os/registry/**'], parts: ['lab-mixed-site', 'lab-small-site'] },
   pods: {
-    paths: [feature('{manifests,pods}'), 'src/adapters/k3s/{addons,coredns,manifests,pod*,probe-pod}.ts'],
+    paths: [
+      feature('{manifests,pods}'),
+      'src/adapters/k3s/{addons,coredns,host-path*,manifests,pod*,probe-pod}.ts',
+    ],
     parts: ['lab-application', 'lab-life-with-pods'],
   },
   applications: {

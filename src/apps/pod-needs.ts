@@ -1,3 +1,5 @@
+import { posix } from 'node:path'
+import { podPathPattern, volumePathPattern } from '../core/model/host-paths.ts'
 import { fieldsOf, itemsOf, textOf } from '../core/model/json.ts'
 import { orElse } from '../core/model/or-else.ts'
 import { qualified } from './image-names.ts'
@@ -93,4 +95,33 @@ export function mountedClaims(object: Rendered): readonly string[] {
   return podsOf(object)
     .flatMap(({ volumes }) => itemsOf(volumes))
     .flatMap((volume) => textOf(fieldsOf(fieldsOf(volume)['persistentVolumeClaim'])['claimName']) ?? [])
+}
+
+/** The host paths that an object would write to, and that the muster OS keeps in memory. The site's policy judges the same. */
+export function pathsInMemory(object: Rendered, mounts: readonly string[]): readonly string[] {
+  const isLost = (pattern: string, ...parts: readonly unknown[]): boolean =>
+    !new RegExp(pattern).test(posix.join('/', ...parts.map((part) => textOf(part) ?? ''), '/'))
+  if (object.kind === 'PersistentVolume') {
+    const { hostPath, local, accessModes } = fieldsOf(object.fields['spec'])
+    const path = textOf(fieldsOf(hostPath ?? local)['path'])
+    const isWritable = itemsOf(accessModes).join() !== 'ReadOnlyMany'
+    return path !== undefined && isWritable && isLost(volumePathPattern(mounts), path) ? [path] : []
+  }
+  return podsOf(object).flatMap(({ containers, initContainers, volumes }) => {
+    const written = [...itemsOf(containers), ...itemsOf(initContainers)]
+      .flatMap((container) => itemsOf(fieldsOf(container)['volumeMounts']))
+      .map(fieldsOf)
+      .filter(({ readOnly }) => readOnly !== true)
+    return itemsOf(volumes).flatMap((volume) => {
+      const { name, hostPath } = fieldsOf(volume)
+      const path = textOf(fieldsOf(hostPath)['path'])
+      if (path === undefined || /Socket|Device/.test(textOf(fieldsOf(hostPath)['type']) ?? '')) return []
+      const isWritten = written.some(
+        (mount) =>
+          mount['name'] === name &&
+          isLost(podPathPattern(mounts), path, mount['subPath'], mount['subPathExpr']),
+      )
+      return isWritten ? path : []
+    })
+  })
 }

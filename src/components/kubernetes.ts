@@ -50,6 +50,8 @@ export interface Kubernetes {
   readonly addons: ReadAddons
   readonly deleteShutdownPods: () => Promise<void>
   readonly externalIp: Pick<ExternalIp, 'publish'>
+  /** Keeps pods from writing into the memory of the muster OS. Returns whether the API has responded. */
+  readonly guardHostPaths: (node: string, isServing: boolean) => Promise<boolean>
   /** Makes CoreDNS on this node follow the machine's name servers. */
   readonly syncUpstreamDns: (node: ReadyNode) => Promise<UpstreamFinding | undefined>
 }
@@ -88,6 +90,10 @@ export function createKubernetes(root: string, config: AgentConfig): Kubernetes 
       const finding = await dns.update(spec)
       await dns.renewCoreDns(api, name)
       return finding
+    },
+    guardHostPaths: async (node, isServing) => {
+      const { HostPaths } = await import('../adapters/k3s/host-paths.ts')
+      return new HostPaths(root, api.watched).sync(node, isServing)
     },
     deleteShutdownPods: () => deleteShutdownPods(api.watched),
     addons: async () => {

@@ -130,6 +130,7 @@ export function kubernetesOf(machine: Machine): Kubernetes {
     rollouts: machine.site.rolloutApi,
     hasApps: async () => machine.appCluster && Object.keys(machine.appCluster.records).length > 0,
     deleteShutdownPods: nothing,
+    guardHostPaths: done,
     addons: async () => [],
     syncUpstreamDns: () => Promise.resolve(undefined),
     externalIp: { publish: nothing },

@@ -49,7 +49,9 @@ async function optionsOf({
     site?.isos().map((iso) => (dirname(iso) === site.path('output') ? 'amd64' : 'arm64'))
   const wanted = [flags.texts('arch'), file.architectures, ofIsos].find((list) => list?.length) ?? ['amd64']
   const k3s = site?.settings().k3s ?? ''
+  const config = site?.existing('config')
   return {
+    siteConfig: config === undefined ? undefined : { path: config, text: readSavedText(config) },
     file,
     version,
     directory: dirname(path),

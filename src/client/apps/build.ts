@@ -21,6 +21,7 @@ import {
 import { AppStore } from '../../apps/store.ts'
 import { runProgram, signIndex, verifier } from '../../components/app-tools.ts'
 import { type AppFile, type ImageFile, secondsIn } from '../../config/app-file.ts'
+import type { ConfigSource } from '../../config/index.ts'
 import { chunkBytesMax } from '../../core/model/limits.ts'
 import { counted } from '../../core/status/phrases.ts'
 import { hasCode, type MusterError } from '../../errors/index.ts'
@@ -30,6 +31,7 @@ import { parseDestination } from '../../os/registry/push.ts'
 import { cacheHome } from '../../system/cache-home.ts'
 import { scratchDirectory } from '../../system/disposable.ts'
 import { ImageCollector } from './build-images.ts'
+import { requireKeptPaths } from './build-mounts.ts'
 import { buildPart, valuesIn } from './build-parts.ts'
 import { warningAbout } from './build-warnings.ts'
 import { helmPrograms } from './helm-programs.ts'
@@ -41,6 +43,8 @@ export interface BuildOptions extends Omit<Build, 'scratch' | 'store'> {
   readonly kubeVersion: string
   /** Paths of Helm programs; may be empty. */
   readonly helm: readonly string[]
+  /** That of the site which the release is for, if it is known. */
+  readonly siteConfig?: ConfigSource | undefined
 }
 
 /** A release before it has images. */
@@ -94,7 +98,7 @@ async function withBuild<T>(options: BuildOptions, work: (build: Build) => Promi
 }
 
 export async function draftOf(
-  { file, version, kubeVersion, helm: given }: BuildOptions,
+  { file, version, kubeVersion, helm: given, siteConfig }: BuildOptions,
   build: Build,
 ): Promise<Draft> {
   const { store, signal, architectures } = build
@@ -143,6 +147,7 @@ export async function draftOf(
     for (const warning of new Set(own.flatMap((each) => warningAbout(each, described, values) ?? [])))
       build.say(`warning: ${warning}`)
   }
+  if (siteConfig) requireKeptPaths(objects, siteConfig)
   const images = imagesOf(file, objects, build).map((image) => ({
     uncompressed: isOwnImage(image.name, index),
     ...image,

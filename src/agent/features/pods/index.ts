@@ -1,4 +1,5 @@
 import type { UpstreamFinding } from '../../../core/model/pod-ports.ts'
+import { isMachine } from '../../own-config.ts'
 import type { NextPass } from '../../runtime/controller.ts'
 import type { Context, Feature } from '../../runtime/feature.ts'
 import { kubernetesPace, type NodesFeature } from '../nodes/index.ts'
@@ -6,7 +7,10 @@ import { AddonSpreader } from './addons.ts'
 import { PodHealth, readyNodeOf } from './health.ts'
 import { upstreamDnsUsable } from './upstream-dns.ts'
 
-/** Checks that pods work on this node, keeps DNS and ingress on two nodes, and publishes its external IP and name servers. */
+/**
+ * Checks that pods work on this node, keeps DNS and ingress on two nodes, publishes its external IP and name servers, and
+ * keeps pods from writing into its memory.
+ */
 export function podsFeature(
   context: Context,
   { reconciler }: NodesFeature,
@@ -28,6 +32,20 @@ export function podsFeature(
   const tidy = async (): Promise<void> => {
     if (reconciler.isServing) await kubernetes.deleteShutdownPods()
   }
+  const guardHostPaths = async (): Promise<NextPass> => {
+    const node = readyNodeOf(view())
+    const isDone = node !== undefined && (await kubernetes.guardHostPaths(node.name, reconciler.isServing))
+    // A new cluster gets its first pods within seconds, and its server may be ready before the cluster is active.
+    return isDone && view().chain.newest?.plan.header.phase === 'active'
+      ? undefined
+      : { afterMs: kubernetesPace.everyMs }
+  }
+  const hostPaths = {
+    name: 'host-paths',
+    everyMs: 15_000,
+    failure: { reason: 'HostPaths', what: 'cannot guard the host paths' },
+    reconcile: guardHostPaths,
+  }
   return {
     health,
     controllers: [
@@ -36,6 +54,7 @@ export function podsFeature(
       { name: 'shutdown-pods', ...kubernetesPace, everyMs: 120_000, reconcile: tidy },
       { name: 'external-ip', ...kubernetesPace, everyMs: 15_000, reconcile: publish },
       { name: 'upstream-dns', ...kubernetesPace, everyMs: 15_000, reconcile: syncDns },
+      ...(isMachine(context.root) ? [hostPaths] : []),
     ],
     conditions: (current) => [...health.conditions(current), upstreamDnsUsable(upstream)],
   }
