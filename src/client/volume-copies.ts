@@ -1,14 +1,13 @@
 import { createHash } from 'node:crypto'
 import { mkdir, rm } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
-import { z } from 'zod'
 import { callRoute } from '../api/call.ts'
 import type { VolumeList } from '../api/site-resources.ts'
 import type { VolumeBackup } from '../api/volume-resources.ts'
 import { fileParts, writeAtomically } from '../components/backup-reading.ts'
 import { byLineage, lastBackup, repositoryFile } from '../core/backups/volume-choice.ts'
 import type { BackupManifest } from '../core/backups/manifest.ts'
-import { parseJson } from '../core/model/json.ts'
+import { fieldsOf, itemsOf, parseJson, textOf } from '../core/model/json.ts'
 import { listed } from '../core/status/phrases.ts'
 import { describeErrno } from '../errors/errno.ts'
 import { hasCode, messageOf, MusterError } from '../errors/index.ts'
@@ -26,15 +25,6 @@ const attemptsMax = 3
 const haveMax = 50_000
 /** The node syncs each file, and may be taking a backup. */
 const silenceMs = 600_000
-
-const catalogSchema = z.object({
-  volume: z.string(),
-  claim: z.string(),
-  network: z.string(),
-  snapshots: z.array(
-    z.object({ directory: z.string(), takenAt: z.int(), order: z.int().optional(), kind: z.string() }),
-  ),
-})
 
 /** A backup in the repository at `path`, whose catalog is `signed`. */
 interface SavedBackup extends Pick<VolumeBackup, 'claim' | 'volume' | 'directory' | 'takenAt' | 'order'> {
@@ -217,16 +207,31 @@ async function copiesIn(top: string): Promise<readonly SavedBackup[]> {
     for (const id of await namesIn(join(top, folder))) {
       const path = join(top, folder, id)
       const signed = (await readIfThere(join(path, 'catalog.json')).catch(() => '')) ?? ''
-      const { text = '' } = z.object({ text: z.string() }).safeParse(parseJson(signed)).data ?? {}
-      const { snapshots = [], ...about } = catalogSchema.safeParse(parseJson(text)).data ?? {
-        volume: '',
-        claim: '',
-        network: '',
-      }
-      for (const snapshot of snapshots)
-        if (snapshot.kind !== 'transit') found.push({ ...about, ...snapshot, path, signed })
+      found.push(...backupsIn(signed).map((backup) => ({ ...backup, path, signed })))
     }
   return found
+}
+
+/** Only to choose what to upload. The node checks the catalog and its signature. */
+function backupsIn(signed: string): readonly Omit<SavedBackup, 'path' | 'signed'>[] {
+  const catalog = fieldsOf(parseJson(textOf(fieldsOf(parseJson(signed))['text']) ?? ''))
+  const [volume = '', claim = '', network = ''] = ['volume', 'claim', 'network'].map((key) =>
+    textOf(catalog[key]),
+  )
+  return itemsOf(catalog['snapshots'])
+    .map(fieldsOf)
+    .flatMap(({ kind, directory, takenAt, order }) =>
+      kind === 'transit' || typeof directory !== 'string' || typeof takenAt !== 'number'
+        ? []
+        : {
+            volume,
+            claim,
+            network,
+            directory,
+            takenAt,
+            order: typeof order === 'number' ? order : undefined,
+          },
+    )
 }
 
 async function upload({ socket, signal }: Session, { path, signed }: SavedBackup): Promise<void> {

@@ -10,6 +10,7 @@ import { readSavedText } from '../../system/saved-text.ts'
 import { usage } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
 import { isK3sVersion, k3sVersion } from '../k3s-release.ts'
+import { mountsOfSite } from './site-mounts.ts'
 
 export async function buildApp(invocation: Invocation): Promise<void> {
   const { flags, terminal, site } = invocation
@@ -51,7 +52,7 @@ async function optionsOf({
   const k3s = site?.settings().k3s ?? ''
   const config = site?.existing('config')
   return {
-    siteConfig: config === undefined ? undefined : { path: config, text: readSavedText(config) },
+    mounts: config === undefined ? undefined : mountsOfSite({ path: config, text: readSavedText(config) }),
     file,
     version,
     directory: dirname(path),

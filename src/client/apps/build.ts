@@ -21,7 +21,6 @@ import {
 import { AppStore } from '../../apps/store.ts'
 import { runProgram, signIndex, verifier } from '../../components/app-tools.ts'
 import { type AppFile, type ImageFile, secondsIn } from '../../config/app-file.ts'
-import type { ConfigSource } from '../../config/index.ts'
 import { chunkBytesMax } from '../../core/model/limits.ts'
 import { counted } from '../../core/status/phrases.ts'
 import { hasCode, type MusterError } from '../../errors/index.ts'
@@ -43,8 +42,8 @@ export interface BuildOptions extends Omit<Build, 'scratch' | 'store'> {
   readonly kubeVersion: string
   /** Paths of Helm programs; may be empty. */
   readonly helm: readonly string[]
-  /** That of the site which the release is for, if it is known. */
-  readonly siteConfig?: ConfigSource | undefined
+  /** Where the site that the release is for has disks or scratch space, if that is known. */
+  readonly mounts?: readonly string[] | undefined
 }
 
 /** A release before it has images. */
@@ -98,7 +97,7 @@ async function withBuild<T>(options: BuildOptions, work: (build: Build) => Promi
 }
 
 export async function draftOf(
-  { file, version, kubeVersion, helm: given, siteConfig }: BuildOptions,
+  { file, version, kubeVersion, helm: given, mounts }: BuildOptions,
   build: Build,
 ): Promise<Draft> {
   const { store, signal, architectures } = build
@@ -147,7 +146,7 @@ export async function draftOf(
     for (const warning of new Set(own.flatMap((each) => warningAbout(each, described, values) ?? [])))
       build.say(`warning: ${warning}`)
   }
-  if (siteConfig) requireKeptPaths(objects, siteConfig)
+  if (mounts) requireKeptPaths(objects, mounts)
   const images = imagesOf(file, objects, build).map((image) => ({
     uncompressed: isOwnImage(image.name, index),
     ...image,

@@ -6,8 +6,10 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { HostPaths } from '../../../src/adapters/k3s/host-paths.ts'
 import { objectOf } from '../../../src/apps/objects.ts'
 import { pathsInMemory } from '../../../src/apps/pod-needs.ts'
+import { mountsOfSite } from '../../../src/cli/apps/site-mounts.ts'
 import { requireKeptPaths } from '../../../src/client/apps/build-mounts.ts'
 import { fieldsOf } from '../../../src/core/model/json.ts'
+import { messageOf } from '../../../src/errors/index.ts'
 import { ApiServer } from '../../support/api-server.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 
@@ -117,11 +119,14 @@ beforeAll(async () => {
   await addNode({ name: 'h2', annotations: { 'muster/mounts': '["/mnt/disk"]' } })
   const body = { metadata: { name: 'old' }, spec: workload(inMemory) }
   await server.kube.ask('server', { path: deployments, method: 'POST', body })
+})
+afterAll(() => server.stop())
+
+it('begins to refuse once a server has installed the policy', async () => {
   expect(await verdictOn('v1', 'Pod', inMemory)).toBe('admitted, but not by a build')
   expect(await hostPaths.sync('h1', true)).toBe(true)
   await vi.waitFor(async () => expect(await verdictOn('v1', 'Pod', inMemory)).toBe('refused'), patiently)
 })
-afterAll(() => server.stop())
 
 it.each(kinds)('judges every way of a %s %s to mount a host path', async (apiVersion, kind, specOf) => {
   for (const [path, isKept] of paths)
@@ -168,13 +173,15 @@ it.each([
   ['install: { bind_mounts: [/srv] }', true],
   ['install: { ephemeral_mounts: [/srv/photos] }', true],
   ['hostname: debian', true],
-])('builds a release that writes to /srv/photos for a site with %s: %s', (line, isBuilt) => {
+])('builds a release that writes to /srv/photos for a site with %s: %s', async (line, isBuilt) => {
   const object = objectOf({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'web' }, spec: inMemory })
-  const build = () =>
-    requireKeptPaths([object], {
-      path: 'site.yaml',
-      text: `#cloud-config\nmuster: { token_file: /etc/token }\n${line}\n`,
-    })
-  if (isBuilt) expect(build).not.toThrow()
-  else expect(build).toThrow('/srv/photos of')
+  const mounts = mountsOfSite({
+    path: 'site.yaml',
+    text: `#cloud-config\nmuster: { token_file: /etc/token }\n${line}\n`,
+  })
+  const outcome = Promise.try(() => mounts && requireKeptPaths([object], mounts)).then(
+    () => 'built',
+    messageOf,
+  )
+  expect(await outcome).toContain(isBuilt ? 'built' : '/srv/photos of')
 })
