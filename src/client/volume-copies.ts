@@ -47,18 +47,16 @@ export async function fetchVolumes(
   file: string,
   isFresh: boolean,
 ): Promise<readonly VolumeBackup[]> {
-  const read = async (): Promise<VolumeList['items']> => {
-    const { items, hasBackups } = await session.call('GET /v1/volumes')
-    return items.filter(
-      ({ state, protection }) =>
-        hasBackups &&
-        state !== 'set-aside' &&
-        state !== 'orphaned' &&
-        protection !== 'off' &&
-        protection !== 'unsupported',
+  const { items, hasBackups } = await session.call('GET /v1/volumes')
+  const left = items.filter(
+    ({ state, protection }) => state === 'available' && (!hasBackups || protection === 'unsupported'),
+  )
+  if (left.length > 0)
+    session.warn(
+      'volume-not-saved',
+      `muster has no backups of ${listed(left.map(({ claim, name }) => claim || name))} to save: see \`muster status\``,
     )
-  }
-  if ((await read()).length === 0) return []
+  if (!hasBackups || items.length === left.length) return []
   if (isFresh)
     await request(session, 'POST /v1/volumes/backups', {}).catch((error: unknown) => {
       if (!hasCode(error, 'ERR_VOLUME')) throw error
@@ -66,7 +64,11 @@ export async function fetchVolumes(
     })
   const fetched: VolumeBackup[] = []
   const faults = new Map<string, string>()
-  for (const { claim, backup, isReleased } of await read())
+  const wanted = (await session.call('GET /v1/volumes')).items.filter(
+    ({ state, protection }) =>
+      state !== 'set-aside' && state !== 'orphaned' && protection !== 'off' && protection !== 'unsupported',
+  )
+  for (const { claim, backup, isReleased } of wanted)
     try {
       if (backup) fetched.push(await fetchWithRetries(session, volumesBeside(file), backup))
       else if (!isReleased) faults.set(claim, 'no reachable node has a backup')

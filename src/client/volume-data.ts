@@ -239,7 +239,7 @@ export async function discardVolume(
     accepted,
     [...unprotected, ...unsaved].map((one) => ({ ...one, kind: 'set-aside' })),
     unsaved.length > 0
-      ? `It was replaced while its node was away, so it may have writes that the current data lacks. Copy what you need from ${places}.`
+      ? `Its last state was never saved, so it may have writes that the current data lacks. Copy what you need from ${places}.`
       : `The data that replaced it is not protected. Run \`muster volume backup ${claim}\`, and retry once \`muster volume list\` shows it as protected.`,
   )
   const lines = aside.map((one) => ['Delete', `${one.path} on ${one.node}, permanently`] as const)

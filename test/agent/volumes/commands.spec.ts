@@ -11,6 +11,7 @@ import {
   recoverVolumes,
   submit,
 } from '../../../src/client/volume-data.ts'
+import { fetchVolumes } from '../../../src/client/volume-copies.ts'
 import { backupOf } from '../../../src/agent/features/volumes/protection/survey.ts'
 import { realTime } from '../../../src/system/time.ts'
 import { muster } from '../../cli/fake-agent.ts'
@@ -200,6 +201,15 @@ it("lists the backups of a claim's own volume, although a released one has its n
     'GET /v1/volumes/backups': () => ({ items: renamed }),
   })
   expect((await listVolumeBackups(session, claim)).items).toMatchObject([{ claim: 'shop/first' }])
+})
+
+it.each([
+  [{ hasBackups: false, items: list.items }],
+  [{ hasBackups: true, items: [{ ...list.items[0], protection: 'unsupported' }] }],
+])('names a volume that a backup on the computer leaves out: %#', async (volumes) => {
+  const { session, warnings } = await newSession({ 'GET /v1/volumes': () => volumes })
+  expect(await fetchVolumes(session, 'site.age', true)).toEqual([])
+  expect(warnings).toEqual([expect.stringContaining('no backups of shop/db')])
 })
 
 it('signs no command for a site below level 5', async () => {
