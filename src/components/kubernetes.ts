@@ -51,7 +51,7 @@ export interface Kubernetes {
   readonly deleteShutdownPods: () => Promise<void>
   readonly externalIp: Pick<ExternalIp, 'publish'>
   /** Keeps pods from writing into the memory of the muster OS. Returns whether the API has responded. */
-  readonly guardHostPaths: (node: string, isServing: boolean) => Promise<boolean>
+  readonly guardHostPaths: (node: string, isServer: boolean) => Promise<boolean>
   /** Makes CoreDNS on this node follow the machine's name servers. */
   readonly syncUpstreamDns: (node: ReadyNode) => Promise<UpstreamFinding | undefined>
 }
@@ -91,9 +91,9 @@ export function createKubernetes(root: string, config: AgentConfig): Kubernetes 
       await dns.renewCoreDns(api, name)
       return finding
     },
-    guardHostPaths: async (node, isServing) => {
+    guardHostPaths: async (node, isServer) => {
       const { HostPaths } = await import('../adapters/k3s/host-paths.ts')
-      return new HostPaths(root, api.watched).sync(node, isServing)
+      return new HostPaths(root, api.watched).sync(node, isServer)
     },
     deleteShutdownPods: () => deleteShutdownPods(api.watched),
     addons: async () => {

@@ -121,6 +121,21 @@ scenario('an orderly reboot, which lets the pod end and keeps only what persists
   expect(await owner.on(host, 'find /var/lib -maxdepth 2 -name mark')).toBe('/var/lib/rancher/mark')
 })
 
+define('refuses a pod that would write into memory, and admits one that writes to the disk', async () => {
+  const tryPath = (path: string): Promise<string> => {
+    const containers = [{ name: 'a', image: 'a', volumeMounts: [{ name: 'data', mountPath: '/data' }] }]
+    const overrides = JSON.stringify({
+      spec: { containers, volumes: [{ name: 'data', hostPath: { path } }] },
+    })
+    return owner.on(
+      'h1',
+      `kubectl run a --image a --dry-run=server --overrides ${quoted(overrides)} 2>&1 || true`,
+    )
+  }
+  expect(await tryPath('/var/lib/mark')).toContain('is in memory')
+  expect(await tryPath('/var/lib/rancher/mark')).toContain('created')
+})
+
 scenario('a power cut of the whole site, just after the pod has started', async () => {
   const { lab } = owner
   await whileWriting(lab, async () => {

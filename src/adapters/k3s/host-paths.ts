@@ -26,12 +26,12 @@ export class HostPaths {
     this.#api = api
   }
 
-  /** On the muster OS. Returns whether the API has responded. @param isServing this node also keeps the policy */
-  async sync(node: string, isServing: boolean): Promise<boolean> {
+  /** On the muster OS. Returns whether the API has responded. @param isServer this node also keeps the policy */
+  async sync(node: string, isServer: boolean): Promise<boolean> {
     const own = await this.#mounts()
     if (own === undefined) return true
     // First, because pods may come before this node's Node object.
-    if (isServing && !(await this.#enforce(node, own))) return false
+    if (isServer && !(await this.#enforce(node, own))) return false
     const path = `/api/v1/nodes/${node}`
     const found = await this.#api.askAsNode({ path })
     if (found?.status !== 200) return false

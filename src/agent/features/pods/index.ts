@@ -1,3 +1,5 @@
+import { isWitness } from '../../../core/model/member.ts'
+import { assignmentOf } from '../../../core/model/plan.ts'
 import type { UpstreamFinding } from '../../../core/model/pod-ports.ts'
 import { isMachine } from '../../own-config.ts'
 import type { NextPass } from '../../runtime/controller.ts'
@@ -32,13 +34,14 @@ export function podsFeature(
   const tidy = async (): Promise<void> => {
     if (reconciler.isServing) await kubernetes.deleteShutdownPods()
   }
+  // It does not wait for k3s to be ready, because a new cluster gets its first pods as soon as its API responds.
   const guardHostPaths = async (): Promise<NextPass> => {
-    const node = readyNodeOf(view())
-    const isDone = node !== undefined && (await kubernetes.guardHostPaths(node.name, reconciler.isServing))
-    // A new cluster gets its first pods within seconds, and its server may be ready before the cluster is active.
-    return isDone && view().chain.newest?.plan.header.phase === 'active'
-      ? undefined
-      : { afterMs: kubernetesPace.everyMs }
+    const { chain, self, own, k3sObservation } = view()
+    const assignment = chain.newest && assignmentOf(chain.newest.plan.body, self)
+    const isStarted = k3sObservation?.unit === 'starting' || k3sObservation?.unit === 'running'
+    const isServer = assignment?.role === 'control-plane' && !isWitness(own)
+    const isDone = assignment && isStarted && (await kubernetes.guardHostPaths(assignment.name, isServer))
+    return isDone ? undefined : { afterMs: kubernetesPace.everyMs }
   }
   const hostPaths = {
     name: 'host-paths',
