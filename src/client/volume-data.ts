@@ -61,7 +61,10 @@ export async function listVolumeBackups(session: Session, word?: string): Promis
 
 async function volumeOf(session: Session, wanted: string | undefined): Promise<VolumeItem | undefined> {
   const { items } = await session.call('GET /v1/volumes')
-  return items.find(({ claim, state }) => claim === wanted && state !== 'set-aside' && state !== 'orphaned')
+  return items.find(
+    ({ claim, state, isReleased }) =>
+      claim === wanted && !isReleased && state !== 'set-aside' && state !== 'orphaned',
+  )
 }
 
 export async function backUpVolumes(
@@ -141,11 +144,15 @@ export async function changeVolumes(
   return result
 }
 
-/** After etcd was restored: gives every volume its current data. One that fails is a warning, and its pods wait. */
+/**
+ * After etcd was restored: gives every volume its current data. One that fails is a warning, and its pods wait.
+ * @param supply brings the site the backups that it lacks
+ */
 export async function recoverVolumes(
   session: Session,
   lost: readonly string[],
   { credentials, backupKey }: VolumeOptions,
+  supply: (list: VolumeList) => Promise<void> = async () => undefined,
 ): Promise<void> {
   const read = (): Promise<VolumeList | undefined> =>
     session.call('GET /v1/volumes').catch(() => {
@@ -165,6 +172,7 @@ export async function recoverVolumes(
       'no volume was restored, because this node lacks restic or has volume backups off: check `muster volume list`',
     )
   if (!list?.hasBackups) return
+  await supply(list)
   const gone = new Set([
     nowhere,
     ...lost,
@@ -182,8 +190,14 @@ export async function recoverVolumes(
     const awaited = absent.filter((node) => !gone.has(node))
     if (awaited.length > 0) throw new Error(absentText(claim, awaited))
   }
-  for (const { claim, state, protection } of list.items) {
-    if (protection === 'unsupported' || state === 'set-aside' || state === 'orphaned' || claim === '')
+  for (const { claim, state, protection, isReleased } of list.items) {
+    if (
+      isReleased ||
+      protection === 'unsupported' ||
+      state === 'set-aside' ||
+      state === 'orphaned' ||
+      claim === ''
+    )
       continue
     try {
       const result = await changeVolumes(session, 'recover', [claim], { credentials, backupKey }, requireLoss)
@@ -225,7 +239,7 @@ export async function discardVolume(
     accepted,
     [...unprotected, ...unsaved].map((one) => ({ ...one, kind: 'set-aside' })),
     unsaved.length > 0
-      ? `It was replaced while its node was away, so it may have writes that the current data lacks. Copy what you need from ${places}.`
+      ? `Its last state was never saved, so it may have writes that the current data lacks. Copy what you need from ${places}.`
       : `The data that replaced it is not protected. Run \`muster volume backup ${claim}\`, and retry once \`muster volume list\` shows it as protected.`,
   )
   const lines = aside.map((one) => ['Delete', `${one.path} on ${one.node}, permanently`] as const)

@@ -13,7 +13,7 @@ import { nodes } from './nodes.ts'
 import { settings } from './settings.ts'
 
 /** Waits until no move is under way, and the pod runs. Returns its node. The shop itself checks the data. */
-function shopRuns(owner: Owner): Promise<Machine> {
+export function shopRuns(owner: Owner): Promise<Machine> {
   const shop = owner.site.shop!
   return owner.until(() => {
     const objects = JSON.stringify(shop.objects)
@@ -229,6 +229,32 @@ export const volumes = {
     const { node, path } = shop.volumes.find(({ claim }) => claim === `shop/${name}`)!
     demand(Number(readFileSync(`${node}${path}/rows`, 'utf8')) >= before, 'data', 'the new claim lacks rows')
     await refused(owner, `volume restore db --to-claim ${name} ${owner.signed}`, /exists/)
+  },
+
+  async 'volume restore, of deleted claims'(owner: Owner) {
+    const [shop, home] = [owner.site.shop!, await shopRuns(owner)]
+    const { settings: before, volumes: old } = shop
+    await owner.must('volume backup', home)
+    await sleep(2_000)
+    owner.site.tell('the claims are deleted')
+    shop.deleteClaims()
+    await sleep(owner.choose('waitsMs', [0, 60_000]))
+    for (const { name, claim } of old.filter((one) => /\/(db|log)$/.test(one.claim)))
+      await owner.must(
+        `volume restore ${claim} --from-volume ${name} --to ${home.name} --yes ${owner.signed}`,
+        home,
+      )
+    // It demands its last write.
+    await shopRuns(owner)
+    demand(shop.settings === before, 'data', `the claims have ${shop.settings}, not ${before}`)
+    demand(
+      shop.volumes.every(({ isReleased }) => !isReleased) &&
+        !old.some(
+          ({ name, path }) => !shop.volumes.some((one) => one.name === name) && existsSync(home.path(path)),
+        ),
+      'finishes',
+      'the volumes of the deleted claims are not erased',
+    )
   },
 
   async 'volume discard'(owner: Owner) {

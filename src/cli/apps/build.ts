@@ -10,6 +10,7 @@ import { readSavedText } from '../../system/saved-text.ts'
 import { usage } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
 import { isK3sVersion, k3sVersion } from '../k3s-release.ts'
+import { mountsOfSite } from './site-mounts.ts'
 
 export async function buildApp(invocation: Invocation): Promise<void> {
   const { flags, terminal, site } = invocation
@@ -49,7 +50,9 @@ async function optionsOf({
     site?.isos().map((iso) => (dirname(iso) === site.path('output') ? 'amd64' : 'arm64'))
   const wanted = [flags.texts('arch'), file.architectures, ofIsos].find((list) => list?.length) ?? ['amd64']
   const k3s = site?.settings().k3s ?? ''
+  const config = site?.existing('config')
   return {
+    mounts: config === undefined ? undefined : mountsOfSite({ path: config, text: readSavedText(config) }),
     file,
     version,
     directory: dirname(path),

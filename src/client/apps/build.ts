@@ -30,6 +30,7 @@ import { parseDestination } from '../../os/registry/push.ts'
 import { cacheHome } from '../../system/cache-home.ts'
 import { scratchDirectory } from '../../system/disposable.ts'
 import { ImageCollector } from './build-images.ts'
+import { requireKeptPaths } from './build-mounts.ts'
 import { buildPart, valuesIn } from './build-parts.ts'
 import { warningAbout } from './build-warnings.ts'
 import { helmPrograms } from './helm-programs.ts'
@@ -41,6 +42,8 @@ export interface BuildOptions extends Omit<Build, 'scratch' | 'store'> {
   readonly kubeVersion: string
   /** Paths of Helm programs; may be empty. */
   readonly helm: readonly string[]
+  /** Where the site that the release is for has disks or scratch space, if that is known. */
+  readonly mounts?: readonly string[] | undefined
 }
 
 /** A release before it has images. */
@@ -94,7 +97,7 @@ async function withBuild<T>(options: BuildOptions, work: (build: Build) => Promi
 }
 
 export async function draftOf(
-  { file, version, kubeVersion, helm: given }: BuildOptions,
+  { file, version, kubeVersion, helm: given, mounts }: BuildOptions,
   build: Build,
 ): Promise<Draft> {
   const { store, signal, architectures } = build
@@ -143,6 +146,7 @@ export async function draftOf(
     for (const warning of new Set(own.flatMap((each) => warningAbout(each, described, values) ?? [])))
       build.say(`warning: ${warning}`)
   }
+  if (mounts) requireKeptPaths(objects, mounts)
   const images = imagesOf(file, objects, build).map((image) => ({
     uncompressed: isOwnImage(image.name, index),
     ...image,

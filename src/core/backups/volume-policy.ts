@@ -7,6 +7,9 @@ export const daySeconds: number = 24 * hourSeconds
 export const weekSeconds: number = 7 * daySeconds
 export const monthSeconds: number = 31 * daySeconds
 
+/** For so long, the copy on its owner's computer protects a site that has no other place. */
+export const fetchedCountsSeconds: number = weekSeconds
+
 /** What the annotations of a claim ask for. */
 export interface VolumePolicy {
   readonly isOn: boolean
@@ -85,6 +88,12 @@ export function retained<Backup extends Aged>(all: readonly Backup[], clock: num
     ...firstOfEach(weekSeconds, monthSeconds),
   ])
   return all.filter((one) => kept.has(one))
+}
+
+/** The oldest backup, unless it is needed to go back by a day, or is one of the last few. @param all the oldest first */
+export function dispensable<Backup extends Aged>(all: readonly Backup[], clock: number): Backup | undefined {
+  const [oldest, next] = all
+  return all.length > lastKept && clock - next!.clock >= daySeconds ? oldest : undefined
 }
 
 /** These volumes, and all that share a pod with them, also by way of others. @param pods the volumes of each */

@@ -7,6 +7,9 @@ export const storeDirectory = '/var/lib/rancher/muster/volumes'
 /** A volume that moves names this node, which does not exist, so that its pods are scheduled nowhere. */
 export const nowhere = 'moving.muster.invalid'
 
+/** The place of a copy that `muster backup create` has fetched. */
+export const computer = 'computer'
+
 /** local-path names volume, namespace and claim. Each move or restore adds a generation and its own id. */
 export const directoryPattern: RegExp =
   /^(pvc-[0-9a-f-]{36})_([a-z0-9-]+)_([a-z0-9.-]+)(?:_(\d{1,9})-[0-9a-f]{8})?$/
@@ -69,6 +72,8 @@ export interface VolumeShape extends ClaimMarks {
   readonly accessModes?: readonly string[] | undefined
   readonly storageClass: string
   readonly capacity: string
+  /** 0.5.0 records none. */
+  readonly reclaimPolicy?: string | undefined
 }
 
 /** A PersistentVolume whose data is on one node. */
@@ -76,6 +81,7 @@ export interface LocalVolume {
   readonly name: string
   /** `namespace/name`; empty if it was never bound. */
   readonly claim: string
+  /** Empty for a host path that is on whichever node its pod runs. */
   readonly node: string
   /** Empty if a driver keeps the data. */
   readonly path: string
@@ -85,6 +91,10 @@ export interface LocalVolume {
   readonly shape?: VolumeShape
   /** Its claim belongs to a pod, and ends with it. */
   readonly isEphemeral?: boolean
+  /** Its claim was deleted. Another claim may have that name by now. */
+  readonly isReleased?: boolean
+  /** Whether local-path leaves its deletion to muster. Left out if another provisioner has made it. */
+  readonly isGuarded?: boolean
   /** Those of its claim that begin with `muster/backup`. */
   readonly annotations?: Readonly<Record<string, string>>
   /** The id of the node that each of its last generations was on. Servers record it, and a name may be reused. */
@@ -204,4 +214,6 @@ export interface OffsiteTarget {
   /** A bucket's key may only upload, so a bucket has neither of these. */
   has?(name: string): Promise<boolean>
   remove?(name: string): Promise<void>
+  /** A directory on one of the node's own disks gets its copies, but protects nothing. */
+  isOnMachine?(): Promise<boolean>
 }

@@ -4,7 +4,14 @@ import { streamLines } from '../../../src/agent/api/respond.ts'
 import type { VolumeChange } from '../../../src/api/volume-resources.ts'
 import { leave } from '../../../src/client/leave.ts'
 import { Session } from '../../../src/client/session.ts'
-import { changeVolumes, discardVolume, recoverVolumes, submit } from '../../../src/client/volume-data.ts'
+import {
+  changeVolumes,
+  discardVolume,
+  listVolumeBackups,
+  recoverVolumes,
+  submit,
+} from '../../../src/client/volume-data.ts'
+import { fetchVolumes } from '../../../src/client/volume-copies.ts'
 import { backupOf } from '../../../src/agent/features/volumes/protection/survey.ts'
 import { realTime } from '../../../src/system/time.ts'
 import { muster } from '../../cli/fake-agent.ts'
@@ -181,6 +188,28 @@ it.each([
     code,
     stderr: expect.stringContaining('its annotation'),
   })
+})
+
+it("lists the backups of a claim's own volume, although a released one has its name", async () => {
+  const [old, own] = [{ ...list.items[0], name: 'pvc-old', isReleased: true }, list.items[0]]
+  const renamed = [
+    { ...backup, claim: 'shop/first' },
+    { ...backup, claim: 'shop/other', volume: old.name },
+  ]
+  const { session } = await newSession({
+    'GET /v1/volumes': () => ({ items: [old, own] }),
+    'GET /v1/volumes/backups': () => ({ items: renamed }),
+  })
+  expect((await listVolumeBackups(session, claim)).items).toMatchObject([{ claim: 'shop/first' }])
+})
+
+it.each([
+  [{ hasBackups: false, items: list.items }],
+  [{ hasBackups: true, items: [{ ...list.items[0], protection: 'unsupported' }] }],
+])('names a volume that a backup on the computer leaves out: %#', async (volumes) => {
+  const { session, warnings } = await newSession({ 'GET /v1/volumes': () => volumes })
+  expect(await fetchVolumes(session, 'site.age', true)).toEqual([])
+  expect(warnings).toEqual([expect.stringContaining('no backups of shop/db')])
 })
 
 it('signs no command for a site below level 5', async () => {

@@ -1,4 +1,7 @@
+import { isWitness } from '../../../core/model/member.ts'
+import { assignmentOf } from '../../../core/model/plan.ts'
 import type { UpstreamFinding } from '../../../core/model/pod-ports.ts'
+import { isMachine } from '../../own-config.ts'
 import type { NextPass } from '../../runtime/controller.ts'
 import type { Context, Feature } from '../../runtime/feature.ts'
 import { kubernetesPace, type NodesFeature } from '../nodes/index.ts'
@@ -6,7 +9,10 @@ import { AddonSpreader } from './addons.ts'
 import { PodHealth, readyNodeOf } from './health.ts'
 import { upstreamDnsUsable } from './upstream-dns.ts'
 
-/** Checks that pods work on this node, keeps DNS and ingress on two nodes, and publishes its external IP and name servers. */
+/**
+ * Checks that pods work on this node, keeps DNS and ingress on two nodes, publishes its external IP and name servers, and
+ * keeps pods from writing into its memory.
+ */
 export function podsFeature(
   context: Context,
   { reconciler }: NodesFeature,
@@ -28,6 +34,21 @@ export function podsFeature(
   const tidy = async (): Promise<void> => {
     if (reconciler.isServing) await kubernetes.deleteShutdownPods()
   }
+  // It does not wait for k3s to be ready, because a new cluster gets its first pods as soon as its API responds.
+  const guardHostPaths = async (): Promise<NextPass> => {
+    const { chain, self, own, k3sObservation } = view()
+    const assignment = chain.newest && assignmentOf(chain.newest.plan.body, self)
+    const isStarted = k3sObservation?.unit === 'starting' || k3sObservation?.unit === 'running'
+    const isServer = assignment?.role === 'control-plane' && !isWitness(own)
+    const isDone = assignment && isStarted && (await kubernetes.guardHostPaths(assignment.name, isServer))
+    return isDone ? undefined : { afterMs: kubernetesPace.everyMs }
+  }
+  const hostPaths = {
+    name: 'host-paths',
+    everyMs: 15_000,
+    failure: { reason: 'HostPaths', what: 'cannot guard the host paths' },
+    reconcile: guardHostPaths,
+  }
   return {
     health,
     controllers: [
@@ -36,6 +57,7 @@ export function podsFeature(
       { name: 'shutdown-pods', ...kubernetesPace, everyMs: 120_000, reconcile: tidy },
       { name: 'external-ip', ...kubernetesPace, everyMs: 15_000, reconcile: publish },
       { name: 'upstream-dns', ...kubernetesPace, everyMs: 15_000, reconcile: syncDns },
+      ...(isMachine(context.root) ? [hostPaths] : []),
     ],
     conditions: (current) => [...health.conditions(current), upstreamDnsUsable(upstream)],
   }

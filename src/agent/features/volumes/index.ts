@@ -15,6 +15,7 @@ import { notYet, streamLines } from '../../api/respond.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import { volumesAvailable, volumesProtected } from './condition.ts'
 import { VolumeInventory } from './inventory.ts'
+import type { Export, ExportedFile } from './protection/exports.ts'
 import type { Protection } from './protection/index.ts'
 import type { Parts } from './protection/parts.ts'
 import { StartGuard } from './start-guard.ts'
@@ -44,7 +45,12 @@ export interface VolumesFeature extends Serving<'volumes'> {
 export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | 'audit'>): VolumesFeature {
   const { root, config, kubernetes, time, view, logger, guardReset } = context
   const cache = new JsonCache<readonly LocalVolume[]>(join(root, config.stateDirectory, 'volumes.json'))
-  const inventory = new VolumeInventory({ ...context, volumes: kubernetes.volumes, cache })
+  const inventory = new VolumeInventory({
+    ...context,
+    volumes: kubernetes.volumes,
+    cache,
+    backups: () => (isTurnedOn(context) ? (blockerOf(context) ? 'unable' : 'on') : 'off'),
+  })
   let loading: Promise<Protection> | undefined
   let loaded: Protection | undefined
   const load = async (): Promise<Protection> => {
@@ -57,8 +63,11 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
     return (loaded = await loading)
   }
   const isUsed = (): boolean => inventory.known?.some(({ shape }) => shape) === true && !blockerOf(context)
-  const items = (current = view()): readonly VolumeItem[] =>
-    loaded?.present(inventory.items(current)) ?? inventory.items(current)
+  const items = (current = view()): readonly VolumeItem[] => {
+    const all = inventory.items(current)
+    if (loaded) return loaded.present(all)
+    return isUsed() || blockerOf(context) ? all : all.map((item) => ({ ...item, protection: 'unsupported' }))
+  }
   const list = async (): Promise<VolumeList> => {
     const isCurrent = await within(time, listMsMax, inventory.current()).catch(() => undefined)
     if (isUsed() || loaded)
@@ -91,6 +100,22 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
           .then((protection) => run(protection, { signal, report }, send))
           .catch(explain),
       })
+    })
+  const sendFiles = <Result>(
+    response: ServerResponse,
+    id: string,
+    choose: (files: Export) => AsyncGenerator<ExportedFile, Result>,
+  ): Promise<void> =>
+    stream(response, async (protection, work, send) => {
+      const files = choose(await protection.export(id, work))
+      for (;;) {
+        const next = await files.next()
+        if (next.done) return next.value
+        const [name, content] = next.value
+        for (let at = 0; at < content.length; at += lineBytes)
+          if (!send({ kind: 'Data', name, data: content.toString('base64', at, at + lineBytes) }))
+            await once(response, 'drain', work)
+      }
     })
   context.volumeExchange.serve(async (request, from) => {
     const response = await load().then(
@@ -193,22 +218,43 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
       'GET /v1/volumes/operation': (query, response) =>
         stream(response, (protection, work) => protection.askServer('follow', query, work)),
       'GET /v1/volumes/download': ({ id }, response) =>
-        stream(response, async (protection, work, send) => {
-          for await (const [name, content] of protection.download(id, work))
-            for (let at = 0; at < content.length; at += lineBytes)
-              if (!send({ kind: 'Data', name, data: content.toString('base64', at, at + lineBytes) }))
-                await once(response, 'drain', work)
-          return null
-        }),
+        sendFiles(response, id, (files) => files.forRestore()),
+      'POST /v1/volumes/export': ({ id, have }, response) =>
+        sendFiles(response, id, (files) => files.forCopy(have)),
+      'POST /v1/volumes/receipt': async (receipt) => ({
+        apiVersion,
+        kind: 'Receipt',
+        isElsewhere: await (await load()).noteFetched(receipt).catch(explain),
+      }),
+      'POST /v1/volumes/import': async ({ catalog }) => ({
+        apiVersion,
+        kind: 'VolumeImport',
+        ...(await (await load()).imports.offer(catalog).catch(explain)),
+      }),
+      'POST /v1/volumes/import/file': async (upload) => {
+        try {
+          await (await load()).imports.receive(upload)
+        } catch (error) {
+          // The client sees no response before it has sent everything.
+          for await (const _ of upload.parts);
+          explain(error)
+        }
+        return { apiVersion, kind: 'ImportedFile' }
+      },
     },
   }
 }
 
+function isTurnedOn({ config, glance }: Context): boolean {
+  return config.volumes?.isOn ?? levelOf(glance().chain.headers[0]?.header) >= defaultFromLevel
+}
+
 /** Why this node neither saves nor moves volumes. */
-function blockerOf({ config, glance, openVolumes }: Context): Fault | undefined {
-  const { headers, newest } = glance().chain
+function blockerOf(context: Context): Fault | undefined {
+  const { glance, openVolumes } = context
+  const { newest } = glance().chain
   if (newest === undefined) return { detail: 'there is no cluster yet', remedy: 'See `muster why`.' }
-  if (!(config.volumes?.isOn ?? levelOf(headers[0]?.header) >= defaultFromLevel))
+  if (!isTurnedOn(context))
     return {
       detail: 'volume backups are off',
       remedy: "Set `muster.volumes.backup: true` in the site's configuration.",

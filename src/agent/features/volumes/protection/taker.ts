@@ -9,7 +9,8 @@ import type { LocalVolume, OpenRepository, SnapshotJob } from '../../../../core/
 import { exists, syncPath } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { failure, faultOf, watched, type Work } from '../work.ts'
-import { repositoryId, type Snapshot } from './catalog.ts'
+import { type Catalog, repositoryId, type Snapshot } from './catalog.ts'
+import { sealSettings } from './claim-settings.ts'
 import type { Copies } from './copies.ts'
 import { Hooks } from './hooks.ts'
 import type { Taken } from './messages.ts'
@@ -21,6 +22,12 @@ import { isLostFile, type Repository } from './repository.ts'
 const roomCheckMs = 1_000
 /** A move can stream instead, and does so unless there is room for the packs in flight. */
 const marginBytes = { routine: 0, urgent: 50e6 }
+
+interface Change {
+  readonly added?: Snapshot
+  readonly dropped?: Snapshot | undefined
+  readonly described?: Pick<Catalog, 'shape' | 'settings'>
+}
 
 /** Writes this node's own repositories. In a volume, it changes only access times. Callers hold the locks of the volumes. */
 export class Taker {
@@ -108,9 +115,8 @@ export class Taker {
         const isBackup = purpose !== 'draft' && !pass.error && policyOf(volume.annotations).isOn
         const order = Math.max(pass.takenAt, lastOrders[at]! + 1)
         await this.#orders.keep(volume.name, order)
-        const catalog = await this.#publish(
-          repositories[at]!,
-          {
+        const catalog = await this.#publish(repositories[at]!, {
+          added: {
             id,
             // The holes of sparse files need no room in a restore.
             bytes: Math.min(bytes, (await tools.sizeOf(jobs[at]!.directory)) || bytes),
@@ -121,8 +127,14 @@ export class Taker {
             kind: isBackup ? (purpose === 'scheduled' ? purpose : 'requested') : 'transit',
             ...(purpose === 'draft' && { isDraft: true }),
           },
-          volume.shape,
-        )
+          // A move retains the volume meanwhile.
+          ...(purpose !== 'final' && {
+            described: {
+              shape: volume.shape!,
+              settings: sealSettings(volume.annotations, jobs[at]!.repository.password),
+            },
+          }),
+        })
         taken.push({ catalog, snapshot: id })
         if (purpose === 'draft') this.#draftedAt.set(volume.name, pass.takenAt)
       }
@@ -135,11 +147,11 @@ export class Taker {
     }
   }
 
-  /** Forgets the backups that have expired, and frees their space. */
-  async prune(repository: Repository, { signal }: Work): Promise<void> {
+  /** Forgets the backups that have expired, and frees their space. @param dropped one more to forget */
+  async prune(repository: Repository, { signal }: Work, dropped?: Snapshot): Promise<void> {
     const { tools, store } = this.#parts
     await tools.idle(repository.path, signal)
-    await this.#publish(repository)
+    await this.#publish(repository, { dropped })
     await repository.note({ isPruning: true })
     await tools.prune(await this.open(repository), (await store.room('urgent')) / 2, signal)
     await this.#endPruning(repository)
@@ -228,20 +240,19 @@ export class Taker {
     return repository
   }
 
-  async #publish(
-    repository: Repository,
-    added?: Snapshot,
-    shape = repository.catalog!.shape,
-  ): Promise<string> {
+  async #publish(repository: Repository, { added, dropped, described }: Change = {}): Promise<string> {
     const { store, crypto, peers } = this.#parts
     const before = repository.catalog!
-    const all = inOrder([...before.snapshots, ...(added ? [added] : [])])
+    const all = inOrder([...before.snapshots, ...(added ? [added] : [])]).filter(
+      ({ id }) => id !== dropped?.id,
+    )
     const kept = retained(
       all.filter(({ kind }) => kind !== 'transit'),
       store.clock,
     )
     const draft = all.findLast(({ isDraft, clock }) => isDraft && store.clock - clock < daySeconds)
     const snapshots = all.filter((one) => kept.includes(one) || one === draft || one === all.at(-1))
-    return (await repository.publish({ ...before, network: peers.network, shape, snapshots }, crypto)).signed
+    return (await repository.publish({ ...before, ...described, network: peers.network, snapshots }, crypto))
+      .signed
   }
 }
