@@ -37,8 +37,8 @@ const needs: Readonly<Record<string, Pick<Part, 'packages'> & { readonly cores?:
   'vm-mixed-site': { cores: 2, packages: ['qemu-efi-aarch64', 'qemu-system-arm', 'socat'] },
   'vm-raspberry-pi': { packages: ['qemu-efi-aarch64', 'qemu-system-arm'] },
   'vm-three-machines': { cores: 2 },
-  // Its guest runs a kubelet, which loses its lease without a whole core, and its server runs beside it.
-  'vm-worker': { cores: 1.6 },
+  // Its guest runs a kubelet, which never gets ready while the many processes of one lab share the cores with it.
+  'vm-worker': { cores: 2 },
 }
 
 /** The labs that a real k3s can run. */

@@ -5,7 +5,6 @@ import { settingsDigest } from '../../apps/settings-digest.ts'
 import { unknownApp } from '../../client/apps/requests.ts'
 import { networkOfFolder } from '../../client/folder/cluster.ts'
 import { noteSeen, requireAppSeen } from '../../client/folder/seen.ts'
-import { layout } from '../../client/folder/site-folder.ts'
 import type { AppOptions, AppSettings } from '../../client/types.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
 import { type Column, formatTable, type TableView } from '../../terminal/table.ts'
@@ -26,7 +25,7 @@ export async function change(
     await noteSeen(site, `app/${item.name}`, [item.settings], method === 'applyApp').catch(() => undefined)
   if (site && item.step !== 'failed') {
     const { followRelease } = await import('../iso/recipe.ts')
-    const built = `${layout.output}/${item.name}-${(item.wanted ?? item.running)?.version}.app`
+    const built = `${site.path('output')}/${item.name}-${(item.wanted ?? item.running)?.version}.app`
     const sources = { applyApp: words[0], rollBackApp: built, removeApp: undefined }
     await followRelease(site, item.name, sources[method]).catch(() => undefined)
   }
