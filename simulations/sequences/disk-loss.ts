@@ -85,9 +85,11 @@ async function bringVolumesBack(owner: Owner, on: Machine, signed: string): Prom
       continue
     const line = `volume ${volume ? 'move' : 'restore'} ${claim} ${signed}`
     const { exit, stderr } = await owner.suffer(line, on, {})
-    const advice =
-      /--from-node 12D\w+/.exec(stderr)?.[0] ??
-      /signed by (12D\w+)/.exec(stderr)?.[1]?.replace(/^/, '--from-node ')
+    // Every node that has signed a backup was the owner's, so they take the one with the last.
+    const [last] = [...stderr.matchAll(/(12D\w+) \([^)]* at (\S+Z)/g)].toSorted((a, b) =>
+      a[2]! < b[2]! ? 1 : -1,
+    )
+    const advice = last ? `--from-node ${last[1]}` : /--from-node 12D\w+/.exec(stderr)?.[0]
     demand(exit === 0 || advice !== undefined, 'protected', stderr)
     if (exit !== 0) await owner.must(`${line} ${advice}`, on)
   }
