@@ -127,7 +127,7 @@ async function init(invocation: Invocation): Promise<void> {
   const keeping =
     site.existing('vault') === undefined
       ? 'Back up the whole folder: without an operator key, Git holds neither site.yaml nor secrets/.'
-      : `Keep it in Git, and back up ${site.path('operatorKey')}: with those two, nothing is lost.`
+      : `Keep it in Git, and back up ${site.path('operatorKey')}: with those two, you can rebuild the site.`
   terminal.stderr
     .write(`Created ${site.directory}${flags.isSet('config') ? '' : ', with an operator key and a key for images'}.
 ${keeping}
