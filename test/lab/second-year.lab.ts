@@ -147,6 +147,8 @@ describe('a site that grows', () => {
 
   scenario('the stolen folder opens nothing new', async (lab) => {
     const [own, stolen] = ['colleague', 'owner'].map((laptop) => new SiteFolder(at(`${laptop}/shop`)))
+    // Once the folder has heard that its token is rotated, it makes no ISO.
+    await on(lab, 'owner', 'muster iso --image-version 9')
     expect(await on(lab, 'owner', 'muster get nodes', 1)).toMatch(/ERR_SITE_TOKEN|ERR_OPERATOR_KEY/)
     expect(await on(lab, 'owner', `muster backup verify ${own!.directory}/site.age`, 1)).toContain(
       'ERR_BACKUP_KEY',
@@ -159,7 +161,6 @@ describe('a site that grows', () => {
       'nodes',
     ])
     expect(kubectl.stderr).toMatch(/certificate|logged in/)
-    await on(lab, 'owner', 'muster iso --image-version 9')
     expect(await on(lab, 'colleague', `muster rollout start --image ${stolen!.isos()[0]}`, 1)).toContain(
       'ERR_SITE_SIGNATURE',
     )
