@@ -7,8 +7,8 @@ import { ClusterNode } from '../core/node.ts'
 import { overlayMtu, underlayMtuDefault } from '../core/overlay/mtu.ts'
 import { errorText } from '../errors/index.ts'
 import type { Uses } from './runtime/feature.ts'
-import { bootstrapOf, missingForBootstrap, specOf } from './token-config.ts'
-import { joinDelayMs } from '../config/index.ts'
+import { bootstrapOf, specOf } from './token-config.ts'
+import { bootstrapDelayOf } from './bootstrap-right.ts'
 
 /** Drivers and cables can take this long after a boot. The agent starts without them. */
 const linksUpWithinMs = 180_000
@@ -22,7 +22,7 @@ const heardWithinMs = 60_000
 /** The core of this node, with what was read at the start. */
 export async function createNode(
   components: Components,
-  { config, token, keys, logger }: Uses<'config' | 'token' | 'keys' | 'logger'>,
+  { root, config, token, keys, logger }: Uses<'root' | 'config' | 'token' | 'keys' | 'logger'>,
 ): Promise<ClusterNode> {
   // A failing disk does not prevent the start.
   const running = await components.installations?.running?.().catch((error: unknown): undefined => {
@@ -31,7 +31,7 @@ export async function createNode(
   // An owner who sets a shorter delay knows that the network is quick.
   const isQuick = config.bootstrapDelayMs > 0 && config.bootstrapDelayMs < heardWithinMs
   const awaitsCable = components.installations !== undefined && !isQuick
-  const delayMs = missingForBootstrap(config, token).length > 0 ? joinDelayMs : config.bootstrapDelayMs
+  const delayMs = await bootstrapDelayOf({ root, config, token }, components.time.wallMs())
   return new ClusterNode({
     ...components,
     networkId: keys.networkId,

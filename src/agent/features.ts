@@ -1,6 +1,7 @@
 import { isWitness } from '../core/model/member.ts'
 import type { Backups, MachineSystem } from '../core/ports.ts'
 import type { Handlers } from './api/server.ts'
+import { bootstrapFeature } from './bootstrap-right.ts'
 import { alertsFeature } from './features/alerts/index.ts'
 import { appsFeature } from './features/apps/index.ts'
 import { backupsFeature } from './features/backups/index.ts'
@@ -101,6 +102,7 @@ export async function createFeatures(context: Context): Promise<Features> {
       config.isWitness === true &&
       (await import('./features/witness/index.ts')).witnessFeature(context),
     token,
+    bootstrapFeature(context),
     namesFeature(context),
     netbootFeature(context),
     events,

@@ -706,3 +706,10 @@ export interface ErrorResource extends Resource<'Error'> {
   readonly hint: string
   readonly exitCode: number
 }
+
+/** Whether a node may bootstrap a cluster. */
+export interface BootstrapResource extends Resource<'Bootstrap'> {
+  readonly state: 'allowed' | 'only-joins' | 'in-cluster'
+  /** How many machines with that right the cluster waits for. */
+  readonly machines: number
+}

@@ -34,6 +34,7 @@ import type {
   Resource,
   RolloutResource,
   SignedRequestBody,
+  BootstrapResource,
   SignedRequestResource,
   SiteConfigResource,
   SpecResource,
@@ -194,6 +195,10 @@ export interface Routes {
   'POST /v1/leave': Call<SignedRequestResource, LeaveRequest>
   /** Drains this node before a reboot, or cancels that. */
   'POST /v1/drain': Call<DrainResource, DrainRequest>
+  /** Whether this node may bootstrap a cluster. */
+  'GET /v1/bootstrap': Call<BootstrapResource>
+  /** Lets this node bootstrap a cluster, although it was installed only to join one. */
+  'POST /v1/bootstrap': Call<BootstrapResource>
   /** Bootstraps the cluster without some nodes. Only for a token without an operator key. */
   'POST /v1/start': Call<SignedRequestResource, StartRequest>
   /** Releases this node from quarantine. Only for a token without an operator key. */

@@ -49,16 +49,21 @@ export async function mediaConfig(
   const config = site
     ? await (await import('./site-updates.ts')).forMedia(site, text, terminal, output)
     : text
-  if (config === text) await tellIfJoinOnly(text, terminal)
-  return config
+  return config === text ? withBootstrapLimit(text, terminal) : config
 }
 
-async function tellIfJoinOnly(text: string, { stderr }: Terminal): Promise<void> {
+/** Media that could bootstrap a cluster get a last day for that. */
+async function withBootstrapLimit(text: string, { stderr }: Terminal): Promise<string> {
   const { missingForBootstrap, tokenOf } = await import('../agent/token-config.ts')
-  const { config } = (await import('../config/index.ts')).readConfig([{ path: '', text }])
+  const { forFirstMachines, mayBootstrap, readConfig } = await import('../config/index.ts')
+  const { config } = readConfig([{ path: '', text }])
+  if (config?.token === undefined) return text
   const keys = { bootstrap: '`muster.bootstrap`', admission: '`muster.voucher` or `muster.admission`' }
-  for (const key of config?.token ? missingForBootstrap(config, tokenOf(config.token)) : [])
+  const missing = missingForBootstrap(config, tokenOf(config.token))
+  for (const key of missing)
     stderr.write(`Without ${keys[key]}, these machines only join, and never bootstrap a cluster.\n`)
+  const isUnlimited = missing.length === 0 && config.bootstrapUntil === undefined && mayBootstrap(config, Date.now())
+  return isUnlimited ? forFirstMachines(text, Date.now()) : text
 }
 
 /** Puts a configuration into an ISO. Applications come with the key to their site's secrets, so another site gets none. */

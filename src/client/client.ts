@@ -87,6 +87,7 @@ import type {
   VoucherOptions,
   WaitOptions,
 } from './types.ts'
+import type { BootstrapResource } from '../api/resources.ts'
 
 /**
  * Operates a cluster through the agent of one of its nodes. The `muster` command is built on it. It never writes to a terminal
@@ -339,6 +340,11 @@ export class MusterClient {
   async keepIdentity(options?: RequestOptions): Promise<string> {
     const { keepIdentity } = await import('./nodes.ts')
     return keepIdentity(this.#session(options))
+  }
+
+  /** Lets this node bootstrap a cluster, although it was installed only to join one. */
+  async allowBootstrap(options?: RequestOptions): Promise<BootstrapResource> {
+    return this.#session(options).call('POST /v1/bootstrap')
   }
 
   /** Bootstraps the cluster without these nodes. Names need `confirm`; ids do not. Returns the agent's message. */

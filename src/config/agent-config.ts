@@ -42,6 +42,8 @@ export interface AgentConfig {
   readonly bootstrap: BootstrapSetting | undefined
   /** How long the agent waits after starting before it votes on an initial plan. */
   readonly bootstrapDelayMs: number
+  /** The last day on which a new machine gets the right to bootstrap, such as 2027-03-01. */
+  readonly bootstrapUntil?: string
   readonly discovery: DiscoveryConfig
   /** A port of 0 is any free one. `announce`: multiaddrs at which others reach this node, besides its own. */
   readonly listen: {

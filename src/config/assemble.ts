@@ -85,6 +85,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     spec,
     bootstrap: bootstrap?.value,
     bootstrapDelayMs: own.bootstrap?.delay === undefined ? 0 : durationMs(own.bootstrap.delay),
+    ...(own.bootstrap?.until === undefined ? {} : { bootstrapUntil: own.bootstrap.until }),
     discovery: readDiscovery(own, kairos, listen.port, statements),
     listen,
     relay: readRelaying(own, statements),

@@ -12,7 +12,9 @@ export { configSchema } from './json-schema.ts'
 export {
   configForNewMachine,
   essenceOf,
+  forFirstMachines,
   joinDelayMs,
+  mayBootstrap,
   joinOnly,
   withSettings,
   withoutJoinDelay,

@@ -1,5 +1,7 @@
 import { type Document, isMap, parseAllDocuments, parseDocument } from 'yaml'
 import { canonicalJson } from '../core/model/json.ts'
+import { joinOnlyMs } from '../core/model/limits.ts'
+import type { AgentConfig } from './agent-config.ts'
 import { tokenKeys } from './read.ts'
 import { durationMs } from './schema/fields.ts'
 
@@ -13,6 +15,11 @@ export interface NewMachine {
 /** A machine that cannot hear its cluster must not bootstrap another. Every release reads this, and waits for ten years. */
 const joinDelay = '87600h'
 export const joinDelayMs: number = durationMs(joinDelay)
+
+const untilKey = 'muster.bootstrap.until'
+
+/** How long after they are made install media bootstrap a cluster. */
+const bootstrapDays = 3
 
 /** What nodes before 0.5.0 write. */
 const formerJoinDelay = '1h'
@@ -43,6 +50,7 @@ export function configForNewMachine(text: string, { token, voucher, isJoining }:
   }
   if (voucher !== '') set('muster', 'voucher', voucher)
   if (isJoining) set('muster.bootstrap', 'delay', joinDelay)
+  if (isJoining) remove(untilKey)
   set('install', 'auto', 'true')
   for (const key of [
     'source',
@@ -78,14 +86,30 @@ export function joinOnly(text: string): string {
   return withSettings(text, { 'muster.bootstrap.delay': joinDelay })
 }
 
-/** Such a file for a new site, whose machines have no cluster to wait for. */
+/** A file for the first machines of a site. */
+export function forFirstMachines(text: string, nowMs: number): string {
+  return withSettings(text, { [untilKey]: dayOf(nowMs + bootstrapDays * 86_400_000) })
+}
+
+/** Whether a machine that is installed now gets the right to bootstrap from its configuration. */
+export function mayBootstrap({ bootstrapDelayMs, bootstrapUntil }: AgentConfig, nowMs: number): boolean {
+  return bootstrapDelayMs < joinOnlyMs && (bootstrapUntil === undefined || dayOf(nowMs) <= bootstrapUntil)
+}
+
+function dayOf(ms: number): string {
+  return new Date(ms).toISOString().slice(0, 10)
+}
+
+/** The file of install media for a new site, whose machines have no cluster to wait for. */
 export function withoutJoinDelay(text: string): string {
   const delays: readonly unknown[] = [joinDelay, formerJoinDelay]
   const documents = parseAllDocuments(text, { schema: 'failsafe' })
   const changed = documents.filter((document) => {
     const bootstrap = document.getIn(['muster', 'bootstrap'])
-    if (!isMap(bootstrap) || !delays.includes(bootstrap.get('delay'))) return false
-    return document.deleteIn(['muster', 'bootstrap', ...(bootstrap.items.length > 1 ? ['delay'] : [])])
+    if (!isMap(bootstrap)) return false
+    const removed = [delays.includes(bootstrap.get('delay')) && bootstrap.delete('delay'), bootstrap.delete('until')]
+    if (removed.includes(true) && bootstrap.items.length === 0) document.deleteIn(['muster', 'bootstrap'])
+    return removed.includes(true)
   })
   return changed.length === 0 ? text : documents.map((each) => each.toString({ lineWidth: 0 })).join('')
 }

@@ -17,7 +17,7 @@ const publicTexts: readonly (readonly string[])[] = [
   ...below('kubevip', 'eip interface version'),
   ...below(
     'muster',
-    `token_file bootstrap.voters bootstrap.delay address address_interface mdns_name addresses.ipv4 peers zone
+    `token_file bootstrap.voters bootstrap.delay bootstrap.until address address_interface mdns_name addresses.ipv4 peers zone
     discovery.dht_bootstrap discovery.relays listen.announce relay.rate transfer.rate metrics.listen timers.*
     state_directory socket alerts.after alerts.heartbeat_interval`,
   ),

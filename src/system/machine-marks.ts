@@ -18,3 +18,6 @@ export const machineMarks = {
 
 /** In the state directory: exists from a reset of the data until the agent has withdrawn its earlier goodbye. */
 export const joinsAgainMark = 'joins-again'
+
+/** In the state directory, `true` or `false`: whether this machine may bootstrap a cluster. It outlasts a factory reset. */
+export const bootstrapMark = 'may-bootstrap.json'

@@ -46,6 +46,25 @@ written. If it was encrypted, only this machine's recovery key opens it afterwar
     },
   },
   {
+    path: ['machine', 'erase-disk'],
+    isPerNode: true,
+    subject: 'machine',
+    summary: 'Give up the content of an unused disk, so that it can become a data disk',
+    description: `It erases the partition table and the signatures, and does not overwrite the data. A disk that is in use is refused.`,
+    positionals: [{ name: 'DISK' }],
+    flags: { ...noPauseFlag, ...rootFlag },
+    examples: ['muster machine erase-disk /dev/sdb --host edge-3'],
+    run: async (invocation) => {
+      const { eraseDisk } = await import('../../os/install/erase-disk.ts')
+      const [path = ''] = invocation.words
+      await eraseDisk(rootOf(invocation), path, (loss) => {
+        invocation.terminal.stderr.write(`warning: this erases ${loss}\n`)
+        return leaveTimeToCancel(invocation)
+      })
+      invocation.terminal.stderr.write(`${path} is empty.\n`)
+    },
+  },
+  {
     path: ['machine', 'mount-disks'],
     summary: 'Wait for the data disks, and mount them',
     description: 'Run by systemd if a data disk could not be mounted at boot.',

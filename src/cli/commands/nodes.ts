@@ -2,7 +2,6 @@ import type { RemoveResult } from '../../client/types.ts'
 import { formatAge } from '../../core/status/phrases.ts'
 import { hasCode } from '../../errors/index.ts'
 import { clientOf, noQuorumText, optionsOf } from '../agent-access.ts'
-import { usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, timeFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { drainFlags } from './draining.ts'
@@ -69,10 +68,12 @@ the operator key; if the token has none, root on this machine is enough.`,
   {
     path: ['start'],
     subject: 'agent',
-    summary: 'Bootstrap the cluster without nodes that have gone missing (bootstrap mode `auto` only)',
-    description: `In \`auto\` mode, the bootstrap waits for every node that was ever seen. Name only nodes that are permanently gone: a
-node that is merely partitioned could bootstrap a second cluster. Needs the operator key; if the token has none, root
-is enough.`,
+    summary: 'Let waiting machines bootstrap the cluster, if the site has none',
+    description: `Machines only join if their install media are used up or older than three days, or if they were in a cluster before.
+In a site folder, this lets all of them bootstrap. Elsewhere, run it on each machine.
+
+In \`auto\` mode, the bootstrap waits for every node that was ever seen. Name in --without only nodes that are gone for
+good: a node that is merely partitioned could bootstrap a second cluster. That needs the token's operator key, if any.`,
     flags: {
       without: {
         type: 'string',
@@ -83,10 +84,10 @@ is enough.`,
       ...signingFlags,
       ...agentFlags,
     },
-    examples: ['muster start --without h4'],
+    examples: ['muster start', 'muster start --without h4'],
     run: async (invocation) => {
       const missing = invocation.flags.texts('without')
-      if (missing.length === 0) throw usage('name the missing nodes: --without NODE')
+      if (missing.length === 0) return (await import('../machines/start.ts')).allowBootstrap(invocation)
       const client = await clientOf(invocation)
       invocation.terminal.stderr.write(`${await client.bootstrapWithout(missing, optionsOf(invocation))}\n`)
     },

@@ -47,12 +47,13 @@ goes back to an older base. After an interruption, \`muster rollout start\` cont
     opensSite: true,
     usesSite: true,
     summary: 'Let the site start again, after all its machines are lost',
-    description: `The next ISO can bootstrap a cluster, and the folder stays with the next one that it reaches. No machine changes.`,
+    description: `The next ISO, or \`muster start\`, can bootstrap a cluster, and the folder
+stays with the next one that it reaches. No machine changes.`,
     examples: ['muster site forget-cluster'],
     run: async (invocation) => {
       await (await import('../../client/folder/cluster.ts')).forgetCluster(folderOf(invocation))
       invocation.terminal.stderr.write(
-        'The next `muster iso` can bootstrap a cluster. If the old one still runs, that makes a second one.\n',
+        'The next `muster iso` or `muster start` can bootstrap a cluster. If the old one still runs, that makes a second one.\n',
       )
     },
   },

@@ -79,7 +79,7 @@ export async function askForDisk(
 }
 
 /** What was typed before a question was meant for another one. Only raw mode yields an unfinished line. */
-async function discardInput(stdin: NodeJS.ReadableStream): Promise<void> {
+export async function discardInput(stdin: NodeJS.ReadableStream): Promise<void> {
   const keyboard = stdin instanceof ReadStream ? stdin : undefined
   keyboard?.setRawMode(true)
   stdin.resume()

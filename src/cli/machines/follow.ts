@@ -1,12 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { MachineItem, MachineSurvey, MachineWatch } from '../../client/connect/machines.ts'
 import { unlessAborted } from '../../client/connect/site-socket.ts'
+import { hasCluster } from '../../client/folder/cluster.ts'
 import { pollPauseMs } from '../../client/poll-pause.ts'
 import { messageOf, MusterError } from '../../errors/index.ts'
 import { Redraw } from '../../terminal/redraw.ts'
 import { folded, formatTable } from '../../terminal/table.ts'
 import type { Invocation } from '../command.ts'
-import { askForDisk } from './confirm.ts'
+import { isAnsweredYes } from '../operator-key.ts'
+import { askForDisk, discardInput } from './confirm.ts'
+import { lacksRights } from './start.ts'
 import { lossText, machineColumns } from './text.ts'
 
 const pollMs = 1_000
@@ -28,6 +31,7 @@ export async function followMachines(
     const askedAt = performance.now()
     const survey = await unlessAborted(watch.poll(), signal)
     screen.show(survey)
+    await screen.offerBootstrap(survey)
     const now = performance.now()
     apiSince = survey.hasApi ? (apiSince ?? now) : undefined
     const isSettled =
@@ -93,6 +97,21 @@ class MachineScreen implements Disposable {
       this.#mayAsk = false
       this.#question.withdrawn.abort()
     }
+  }
+
+  /** Asks once, if the site has no cluster and its machines have all come up only to join one. */
+  async offerBootstrap({ items }: MachineSurvey): Promise<void> {
+    const { site, terminal } = this.#invocation
+    if (!this.#mayAsk || this.isAsking || this.#asked.has('bootstrap') || !site || hasCluster(site)) return
+    if (items.length === 0 || items.some(({ state }) => state !== 'joining' && state !== 'offline')) return
+    if (!lacksRights(await this.#watch.askAboutBootstrap('GET').catch(() => []))) return
+    this.#asked.add('bootstrap')
+    terminal.stderr.write(
+      `\nThese machines wait for a cluster, and this folder knows none. If ${site.settings().name} has run before, switch it on instead.\n`,
+    )
+    await discardInput(terminal.stdin)
+    if (await isAnsweredYes(this.#invocation, 'Bootstrap a new cluster?')) await this.#watch.askAboutBootstrap('POST')
+    this.#redraw.forget()
   }
 
   [Symbol.dispose](): void {

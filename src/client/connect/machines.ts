@@ -1,4 +1,4 @@
-import type { StatusResource } from '../../api/resources.ts'
+import type { BootstrapResource, StatusResource } from '../../api/resources.ts'
 import type { SiteNode, SiteResource } from '../../api/site-resources.ts'
 import type { OperatorClient } from '../../components/connect.ts'
 import { KeyRefused } from '../../components/connect.ts'
@@ -120,6 +120,18 @@ export class MachineWatch {
     } catch (error) {
       throw new MusterError('ERR_ERASE', { name, detail: printable(messageOf(error)) }, { cause: error })
     }
+  }
+
+  /** Asks each installed machine that responds whether it may bootstrap a cluster, or lets it. */
+  async askAboutBootstrap(method: 'GET' | 'POST'): Promise<readonly BootstrapResource[]> {
+    const { client, site } = await this.#socket.refresh()
+    const ids = new Set([...client.present, ...site.nodes.map(({ nodeId }) => nodeId)])
+    const asked = [...ids].map(async (id) => {
+      const endpoints = site.find(id)?.endpoints ?? []
+      const session = await client.sessionWith({ id, endpoints }).catch(() => undefined)
+      return session ? [await callThrough(await client.openTunnel(session, 'agent'), `${method} /v1/bootstrap`)] : []
+    })
+    return (await Promise.all(asked)).flat()
   }
 
   async #pollNodes(): Promise<Omit<MachineSurvey, 'items'>> {

@@ -265,7 +265,7 @@ export function isServer({ role, witness }: MemberItem): boolean {
 }
 
 export async function callThrough<
-  R extends `GET /v1/${'members' | 'conditions' | 'kubeconfig' | 'status' | 'site'}`,
+  R extends `GET /v1/${'members' | 'conditions' | 'kubeconfig' | 'status' | 'site' | 'bootstrap'}` | 'POST /v1/bootstrap',
 >(tunnel: Duplex, route: R): Promise<ResponseOf<R>> {
   const socket = asSocket(tunnel)
   const signal = AbortSignal.timeout(callTimeoutMs)

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { orElse } from '../../core/model/or-else.ts'
 import { MusterError } from '../../errors/index.ts'
+import { noteCount, usedUp } from '../../os/install/installed-count.ts'
 import { networkOf } from '../../os/site-config/later-token.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 import { ownConfig, usableConfig } from './tokens.ts'
@@ -39,11 +40,9 @@ export async function rememberCluster(
   } catch {
     return
   }
-  const media =
-    before === undefined && site.isos().length > 0
-      ? ' The first ISO could bootstrap a second one, so run `muster iso` before you install more machines.'
-      : ''
-  print(`The site ${name} is the cluster ${cluster.slice(0, 8)}, and this folder stays with it.${media}`)
+  // An ISO that cannot be marked gives its right only for days.
+  for (const iso of site.isos()) await noteCount(iso, usedUp).catch(() => false)
+  print(`The site ${name} is the cluster ${cluster.slice(0, 8)}, and this folder stays with it.`)
 }
 
 /** Also lets the configuration keep a token of another network. */

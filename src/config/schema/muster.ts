@@ -18,6 +18,7 @@ export interface BootstrapBlock {
   single?: boolean | undefined
   auto?: boolean | undefined
   delay?: string | undefined
+  until?: string | undefined
 }
 
 /** muster's own keys for k3s. */
@@ -159,6 +160,12 @@ const bootstrap: z.ZodType<BootstrapBlock | undefined> = z
       'How long the agent waits after starting before it votes on bootstrap, so that it can discover any extra nodes first. With `0s`, a node under `expect: 1` or `auto` listens for a minute after it gets a link or an address. A delay such as `10s` shortens that, for switches that forward immediately. With a year (`8760h`) or more, the machine only joins.',
       0,
     ),
+    until: z.iso
+      .date({ error: 'expected a date such as 2027-03-01' })
+      .optional()
+      .describe(
+        'The last day (UTC) on which a newly installed machine may bootstrap a cluster unasked. Later ones only join, until you run `muster start`. Install media get the third day after they are made, unless you set another.',
+      ),
     auto: flag(
       'Bootstrap with every node that is discovered (at least three), once no new node has appeared for `timers.settle`.',
     ),

@@ -122,3 +122,6 @@ export const pollSecondsMax = 86_400
 export const windowPeriodsMax = 14
 /** Offsets of its time zone: enough for decades, even with four changes a year. */
 export const zoneOffsetsMax = 128
+
+/** A machine whose bootstrap is delayed for this long only joins. Of a year, this much is left after any plausible uptime. */
+export const joinOnlyMs: number = 180 * 86_400_000

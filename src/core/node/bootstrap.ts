@@ -2,7 +2,7 @@ import type { ReasonOf } from '../model/condition-catalogue.ts'
 import type { Verdict } from '../consensus/acceptor.ts'
 import { autoMinimum, charterTerms, mayVoteUnder, sameSetting } from '../consensus/terms.ts'
 import type { Hash, NodeId } from '../model/ids.ts'
-import { charterListMax } from '../model/limits.ts'
+import { charterListMax, joinOnlyMs } from '../model/limits.ts'
 import { withId } from '../model/ids.ts'
 import type { Waiting } from '../model/condition.ts'
 import type { MembershipView, MemberView } from '../model/member.ts'
@@ -135,11 +135,8 @@ export function offerBootstrap(situation: BootstrapSituation): BootstrapOffer {
   return { kind: 'offer', terms }
 }
 
-/** Of a delay of a year, this much is left after any plausible uptime. */
-const joinOnlyMs: number = 180 * 86_400_000
-
 const joinsOnly =
-  'this machine only joins, and has not found its cluster: check its network. If all other machines are lost, run `muster site forget-cluster` and `muster iso`, and install it again. A new site needs `muster.bootstrap`, and `muster.voucher` or `muster.admission`'
+  'this machine only joins, and has not found its cluster: check its network. If the site has no cluster, run `muster start`'
 
 const notLetIn = 'this machine is not admitted, so it cannot bootstrap a cluster'
 

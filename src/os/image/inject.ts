@@ -3,6 +3,7 @@ import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
 import { openFile } from '../../system/disposable.ts'
 import { replaceFileSync } from '../../system/files.ts'
+import { countField } from '../install/installed-count.ts'
 import { fileOf, openMedia, paddedConfig } from './media.ts'
 
 /**
@@ -28,21 +29,23 @@ export function injectConfig(
   const bytes = paddedConfig(config, mediaConfigBytes)
   if (output === iso) {
     prepare?.(iso)
-    writeAt(iso, bytes, place.offset)
+    writeConfig(iso, bytes, place.offset)
     return
   }
   replaceFileSync(output, (part) => {
     copyFileSync(iso, part, constants.COPYFILE_FICLONE)
     prepare?.(part)
-    writeAt(part, bytes, place.offset)
+    writeConfig(part, bytes, place.offset)
   })
 }
 
-function writeAt(path: string, bytes: Buffer, offset: number): void {
+function writeConfig(path: string, bytes: Buffer, offset: number): void {
   using descriptor = openFile(path, 'r+')
   // From now on the file may contain a token.
   fchmodSync(descriptor.fd, 0o600)
   writeAll(descriptor.fd, bytes, offset)
+  // No machine has this configuration yet.
+  writeAll(descriptor.fd, Buffer.alloc(countField.bytes, ' '), countField.offset)
   fsyncSync(descriptor.fd)
 }
 

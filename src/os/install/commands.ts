@@ -22,6 +22,7 @@ import type { ResetLevel } from '../model/reset-level.ts'
 import { rollback } from './boot-records.ts'
 import type { RollbackResult } from './boot-records.ts'
 import { sealMachine, securityOfMachine } from './boot-security.ts'
+import { rightFrom } from './first-machines.ts'
 import { inspectMachine } from './inspect.ts'
 import { clearLoaderOverrides, loaderOfMachine } from './loader-choices.ts'
 import type { CloudConfigFile } from './install-image.ts'
@@ -120,8 +121,11 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
   // Install media that stays attached must still hand over to an installed disk.
   if (refusal && (!request.unattended || (await isFile(options.device)))) throw refusal
   const installer = withRegistries(createInstaller(), { root, say })
+  const medium = await mediumOf(root, options.source)
+  const right = await rightFrom(config, medium, Date.now())
   const init = {
     options,
+    mayBootstrap: right?.isGiven,
     source: options.source ?? `dir:${join(root, systemPaths.medium)}`,
     verify: await installer.readKeys(
       request.keys.length > 0 ? request.keys : [join(root, systemPaths.imageKeys)],
@@ -131,7 +135,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
     say,
     runStage: request.runStage,
     beforeErasing: request.beforeErasing,
-    fillData: await appsToInstall(root, options.source, say),
+    fillData: await appsToInstall(root, medium, say),
   }
   const { device } = options
   if (await isFile(device)) {
@@ -159,20 +163,25 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
     unsavedOn: request.unsavedOn,
     identity: request.identity,
   })
+  if (outcome.kind === 'installed') await right?.use()
   const afterwards =
     outcome.kind === 'dry-run' ? 'nothing' : outcome.kind === 'boot-installed' ? 'reboot' : options.afterwards
   return { ...outcome, afterwards }
 }
 
+/** The ISO or the device that is installed from. */
+async function mediumOf(root: string, source: string | undefined): Promise<string | undefined> {
+  const { mode, disk } = fieldsOf(parseJson((await readIfThere(join(root, systemPaths.boot))) ?? ''))
+  const device = mode === 'live' && textOf(disk) ? join(root, String(disk)) : undefined
+  return /^file:(.+)$/s.exec(source ?? '')?.[1] ?? device
+}
+
 /** Copies the applications of the ISO or the boot server. Without them, the machine still joins, and may get them from another node. */
 async function appsToInstall(
   root: string,
-  source: string | undefined,
+  iso: string | undefined,
   say: (line: string) => void,
 ): Promise<InstallMachineInit['fillData']> {
-  const { mode, disk } = fieldsOf(parseJson((await readIfThere(join(root, systemPaths.boot))) ?? ''))
-  const iso =
-    /^file:(.+)$/s.exec(source ?? '')?.[1] ?? (mode === 'live' && textOf(disk) && join(root, String(disk)))
   const place = iso ? await appsOnMedia(iso) : await downloadedApps(root)
   return (
     place &&

@@ -7,6 +7,7 @@ import { asGptPartitions } from '../model/partitions.ts'
 import { type DataFileSystem, xfsBytesMin } from '../model/xfs.ts'
 import type { DiskTarget } from '../ports.ts'
 import type { Volume } from '../secure/volume.ts'
+import { markErased } from './blank-disk.ts'
 import { eraseEdges, repairTable } from './partition-table.ts'
 import { readTableState } from './read-table.ts'
 
@@ -39,6 +40,7 @@ export async function formatDataDisk(
     )
     const { backupEntries, backupHeader, protectiveMbr, primaryEntries, primaryHeader } = table
     // Remains of an older table would make the half-written one look like another system's.
+    await markErased(disk, true)
     await eraseEdges(disk, { offset: 0, bytes: mebibyte })
     for (const { offset, bytes } of [
       backupEntries,
@@ -51,6 +53,7 @@ export async function formatDataDisk(
       await disk.flush()
     }
   }
+  await markErased(disk, false)
   await eraseEdges(disk, region)
   const type = region.bytes < xfsBytesMin ? 'ext4' : fileSystem
   if (volume === undefined) return disk.makeFileSystem(region, { type, label: name })

@@ -27,6 +27,7 @@ import { sha256 } from '../../system/sha256.ts'
 import { withTokens } from '../secure/luks-header.ts'
 import type { Volume } from '../secure/volume.ts'
 import { encryptedImage } from '../secure/volume.ts'
+import { markErased } from './blank-disk.ts'
 import { encodeManifests } from './kept-manifests.ts'
 import type { DiskEncryption } from './prepare-encryption.ts'
 import { eraseEdges, eraseSignatures, eraseTables } from './partition-table.ts'
@@ -83,6 +84,8 @@ export interface InstallInit extends MachineIdentity {
   readonly fileSystem?: DataFileSystem
   /** Writes the first files of the persistent partition. */
   readonly fillData?: NewFileSystem['fill']
+  /** Left out: the agent decides at its first start. */
+  readonly mayBootstrap?: boolean | undefined
   readonly onProgress: OnProgress
   readonly chunkBytes?: number
   /** For tests that run the steps in a wrong order. */
@@ -248,7 +251,7 @@ class Installation {
   }
 
   async #writeConfig(moved: (bytes: number) => void): Promise<void> {
-    const { cloudConfig, machineId, machineUuid, hostKey = {}, encryption } = this.#init
+    const { cloudConfig, machineId, machineUuid, hostKey = {}, encryption, mayBootstrap } = this.#init
     const { version, imageId } = this.#manifest
     const records = withTrial(noRecords, { imageId, version, from: '' }, null)
     const file = (path: string, mode: number, content: string): NewFile => ({
@@ -267,6 +270,9 @@ class Installation {
       file(configPaths.images, 0o644, encodeRecords(records)),
       file(configPaths.manifests, 0o644, encodeManifests([[imageId, this.#components.image.signed]])),
       { path: configPaths.state, mode: 0o700, content: undefined },
+      ...(mayBootstrap === undefined
+        ? []
+        : [file(`${configPaths.state}/${configPaths.mayBootstrap}`, 0o600, String(mayBootstrap))]),
     ]
     if (encryption === undefined) return this.#writeFileSystem('ext4', partitionNames.config, moved, files)
     const keys = [
@@ -359,6 +365,7 @@ class Installation {
         detail: 'the partition table failed read-back verification',
       })
     }
+    await markErased(disk, false)
   }
 
   async #writeFileSystem(

@@ -17,6 +17,7 @@ import { closing } from '../../system/disposable.ts'
 import { version } from '../../version.ts'
 import type { DiskFacts } from '../model/disk-facts.ts'
 import { type BootSecurity, loadFile } from './admit-entry.ts'
+import { erasedMark } from './blank-disk.ts'
 import { chooseFileSystem } from './data-file-system.ts'
 import { asErasable } from './erasable.ts'
 import type { CloudConfigFile, InstallInit, MachineIdentity } from './install-image.ts'
@@ -76,6 +77,7 @@ export interface InstallMachineInit {
   /** That of the live system, which the installed one keeps. Left out: it gets a new one. */
   readonly identity?: MachineIdentity | undefined
   readonly fillData?: InstallInit['fillData']
+  readonly mayBootstrap?: InstallInit['mayBootstrap']
   /** Runs a stage of the configuration. */
   readonly runStage: (stage: 'before-install' | 'after-install') => Promise<void>
 }
@@ -254,6 +256,7 @@ async function installOn(
     say,
     identity,
     fillData,
+    mayBootstrap,
   }: Omit<InstallMachineInit, 'onTable' | 'dryRun' | 'again'>,
   encryption?: DiskEncryption,
 ): Promise<InstallReceipt> {
@@ -275,6 +278,7 @@ async function installOn(
       ...identity,
       fileSystem,
       fillData,
+      mayBootstrap,
       newGuid: randomUUID,
       installer: version,
       encryption: hasRemains
@@ -288,7 +292,8 @@ async function installOn(
 /** Whether there is data where a partition table or a first partition begins. `machine reset --level erase` leaves none. */
 async function wasUsed(disk: DiskTarget): Promise<boolean> {
   const bytes = await disk.read(0, Math.min(edgeBytes + disk.sectorBytes, disk.sizeBytes))
-  return Buffer.compare(bytes, Buffer.alloc(bytes.byteLength)) !== 0
+  const parts = [bytes.subarray(0, erasedMark.offset), bytes.subarray(edgeBytes)]
+  return parts.some((part) => !Buffer.alloc(part.byteLength).equals(part))
 }
 
 /** The last moment at which a damaged image, a failing registry or ^C costs nothing. */

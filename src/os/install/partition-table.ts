@@ -1,13 +1,15 @@
 import { tableRegions } from '../model/gpt.ts'
 import { edgeBytes } from '../model/partitions.ts'
 import type { DiskRegion, DiskTarget } from '../ports.ts'
+import { erasedMark, markErased } from './blank-disk.ts'
 import { readTableState } from './read-table.ts'
 
 /**
  * Erases both copies of the partition table. Write nothing else to the disk before this resolves: an interruption
  * leaves either the old table, which may come back whole, or none. Throws ERR_DISK.
  *
- * Each region is durably erased before the next. The copy at the end is first: it may be left from an installation
+ * The disk is marked first, so that it counts as empty once its table is gone. Each region is durably erased before the
+ * next. The copy at the end is first: it may be left from an installation
  * before another system took the disk, and would count again once the beginning is empty. The first sector is second:
  * alone, it looks like another system's table, and the install media would never install on this disk again.
  */
@@ -16,6 +18,7 @@ export async function eraseTables(disk: DiskTarget): Promise<void> {
   const { sectorBytes } = disk
   const firstSector = { offset: primary.offset, bytes: sectorBytes }
   const rest = { offset: primary.offset + sectorBytes, bytes: primary.bytes - sectorBytes }
+  await markErased(disk, true)
   for (const region of [backup, firstSector, rest]) await erase(disk, region)
 }
 
@@ -29,11 +32,11 @@ export async function eraseSignatures(disk: DiskTarget): Promise<void> {
   await eraseEdges(disk, { offset: 0, bytes: end })
 }
 
-/** Erases the signatures of a region, which are at its beginning or its end. Throws ERR_DISK. */
+/** Erases the signatures of a region, which are at its beginning or its end. The mark of an erased disk stays. Throws ERR_DISK. */
 export async function eraseEdges(disk: DiskTarget, { offset, bytes }: DiskRegion): Promise<void> {
   const edge = Math.min(edgeBytes, bytes)
-  await erase(disk, { offset, bytes: edge })
-  await erase(disk, { offset: offset + bytes - edge, bytes: edge })
+  for (const at of new Set([offset, offset + bytes - edge]))
+    await erase(disk, { offset: at, bytes: at === 0 ? Math.min(edge, erasedMark.offset) : edge })
 }
 
 async function erase(disk: DiskTarget, { offset, bytes }: DiskRegion): Promise<void> {
@@ -54,5 +57,6 @@ export async function repairTable(disk: DiskTarget): Promise<boolean> {
     for (const { offset, bytes } of batch) await disk.write(offset, bytes)
     await disk.flush()
   }
+  await markErased(disk, false)
   return true
 }

@@ -49,7 +49,8 @@ export function hasEtcdData(root: string): Promise<boolean> {
 
 /** Whether this machine has a key, so that others may know it. */
 export async function hasIdentity(root: string): Promise<boolean> {
-  return (await namesIn(join(root, systemPaths.config, configPaths.state))).length > 0
+  const names = await namesIn(join(root, systemPaths.config, configPaths.state))
+  return names.some((name) => name !== configPaths.mayBootstrap)
 }
 
 /** Requests a reset at the next boot. The flag is durable when this resolves. */
@@ -201,8 +202,8 @@ async function removeIdentity(root: string, onChange: OnChange): Promise<void> {
   const top = join(root, systemPaths.config)
   for (const name of identityNames) {
     if (name === configPaths.state) {
-      // It is bound to /var/lib/muster, so it stays, but empty.
-      await removeContents(join(top, name), onChange)
+      // It is bound to /var/lib/muster, so it stays. A machine that was in a cluster must not bootstrap a second one.
+      await removeContents(join(top, name), onChange, configPaths.mayBootstrap)
     } else {
       await rm(join(top, name), { recursive: true, force: true })
       onChange()
@@ -211,8 +212,9 @@ async function removeIdentity(root: string, onChange: OnChange): Promise<void> {
   await syncDirectory(top)
 }
 
-async function removeContents(directory: string, onChange: OnChange): Promise<void> {
+async function removeContents(directory: string, onChange: OnChange, kept?: string): Promise<void> {
   for (const name of await namesIn(directory)) {
+    if (name === kept) continue
     await rm(join(directory, name), { recursive: true, force: true })
     onChange()
   }

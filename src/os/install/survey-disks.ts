@@ -1,9 +1,9 @@
 import { closing } from '../../system/disposable.ts'
 import { dataPartitionPrefix } from '../model/data-disks.ts'
 import type { DataDiskLabel, DiskFacts } from '../model/disk-facts.ts'
-import { headBytes, unmarkedData } from '../model/unmarked-data.ts'
 import type { DiskTarget, InstallerComponents } from '../ports.ts'
 import { isEncrypted } from '../secure/luks-header.ts'
+import { isBlank } from './blank-disk.ts'
 import { findInstallation } from './inspect.ts'
 import { hasLostTable, readTableState } from './read-table.ts'
 
@@ -34,7 +34,7 @@ export async function surveyDisks(installer: InstallerComponents): Promise<reado
 async function findUnmarked(disk: DiskTarget): Promise<string | undefined> {
   try {
     if (await hasLostTable(disk)) return 'a damaged partition table of muster'
-    return unmarkedData(await disk.read(0, Math.min(headBytes, disk.sizeBytes)))
+    return (await isBlank(disk)) ? undefined : 'data of an unknown kind'
   } catch {
     return 'something unreadable'
   }

@@ -161,7 +161,7 @@ function select(
     return { rule, kind: 'adopt', disk, uuid: dataLabel.uuid }
   const content = contentOf(disk)
   if (content !== '') {
-    const hint = `Only an empty disk is formatted. If its data is not needed, run \`wipefs --all ${disk.path}\`.`
+    const hint = `Only an empty disk is formatted. If its data is not needed, run \`muster machine erase-disk ${disk.path}\`.`
     return fault(rule, `${matches}, which contains ${content}`, hint)
   }
   const rival = rivals.find((each) => selects(each.disk, disk))

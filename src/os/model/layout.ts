@@ -1,4 +1,4 @@
-import { joinsAgainMark, machineMarks } from '../../system/machine-marks.ts'
+import { bootstrapMark, joinsAgainMark, machineMarks } from '../../system/machine-marks.ts'
 import { type Architecture, architectures } from '../../system/architectures.ts'
 
 // Names that the image builder, the initrd, the installer and the running system share. docs/internals/image.md explains them.
@@ -175,6 +175,7 @@ export const configPaths = {
   state: 'state',
   /** In `state`. */
   joinsAgain: joinsAgainMark,
+  mayBootstrap: bootstrapMark,
   receipt: 'install.json',
   /** Highest epoch, blessed and rejected images, baseline before an upgrade. */
   images: 'images.json',

@@ -40,4 +40,6 @@ end=$(($(cat "/sys/class/block/$disk/size") - 2048))
 for begin in 0 $end; do
   dd if=/dev/zero of="/dev/$disk" bs=512 seek="$begin" count=2048 conv=notrunc,fsync 2>/dev/null || failed=1
 done
+# What is left of encrypted data is not blank. The mark of src/os/install/blank-disk.ts lets the disk count as empty.
+[ -z "$encrypted" ] || echo 'muster has erased this disk' | dd of="/dev/$disk" bs=4096 seek=255 conv=notrunc,fsync 2>/dev/null
 [ -z "$failed" ]
