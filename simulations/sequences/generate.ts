@@ -51,6 +51,28 @@ export function seededWithShop(seed: number): Sequence {
   return { ...sequenceOf(`--shop --seed ${seed}`, seed, names), hasShop: true, losesDisk: 'any' }
 }
 
+const hindrances: Readonly<Record<string, Mishaps>> = {
+  alone: {},
+  racing: { races: true },
+  'cut off': { isCutOff: true },
+  'full disk': { full: 'state' },
+  'read-only disk': { isReadOnly: true },
+}
+
+/** Every command that changes a site, under each hindrance. The exit code must say what becomes of it. */
+export function outcomes(): readonly Sequence[] {
+  return [...commandOperations, ...shopOperations]
+    .flatMap((run, seed) =>
+      Object.entries(hindrances).map(([name, mishaps]) => ({
+        name: `--case '${run}: ${name}'`,
+        seed,
+        nodes: 3,
+        hasShop: shopOperations.includes(run),
+        steps: [{ run, ...mishaps }],
+      })),
+    )
+}
+
 /** Sequences in which each command directly follows each once. */
 export function tours(): readonly Sequence[] {
   return toursOf('--tour', commandOperations, () => commandOperations)

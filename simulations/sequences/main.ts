@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import { cases } from './cases.ts'
-import { seeded, seededWithShop, tours, toursWithShop } from './generate.ts'
+import { outcomes, seeded, seededWithShop, tours, toursWithShop } from './generate.ts'
 import { pairs as overlapPairs, pairText, seededOverlap } from './overlaps/pairs.ts'
 import { Player, report } from './player.ts'
 import { runMutants } from './run-mutants.ts'
@@ -10,6 +10,7 @@ const usage = `Usage: npm run sequences -- [--workers N] WHAT
 
   --seeds N [--seed-start S]          sequences that are drawn from seeds
   --pairs                             every ordered pair of commands
+  --outcomes [--only TEXT]            every command alone, racing, cut off, and on a full and a read-only disk
   --cases                             the sequences that once went wrong
   --mutants [--only NAME]             takes fixes out, and expects failures
   --days N                            a soak: daily releases, hourly backups and monthly upgrades
@@ -28,7 +29,7 @@ function refuse(): never {
 
 function readFlags() {
   const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const
-  const many = { seeds: text, 'seed-start': text, pairs: flag, cases: flag, mutants: flag, only: text }
+  const many = { seeds: text, 'seed-start': text, pairs: flag, outcomes: flag, cases: flag, mutants: flag, only: text }
   try {
     return parseArgs({
       options: {
@@ -70,9 +71,10 @@ function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
       },
     ]
   if (flags.pairs === true) return pairs()
+  if (flags.outcomes === true) return outcomes().filter(({ name }) => name.includes(flags.only ?? ''))
   if (flags.cases === true) return cases
-  const names = [`--case ${flags.case}`, `--tour ${flags.tour}`]
-  return [[...cases, ...pairs()].find(({ name }) => names.some((end) => name.endsWith(end))) ?? refuse()]
+  const names = [`--case ${flags.case}`, `--case '${flags.case}'`, `--tour ${flags.tour}`]
+  return [[...cases, ...pairs(), ...outcomes()].find(({ name }) => names.some((end) => name.endsWith(end))) ?? refuse()]
 }
 
 /** Returns the number of failures. */

@@ -1,9 +1,10 @@
 import { readOperatorKey } from '../../src/components/keys.ts'
 import { errorText } from '../../src/errors/index.ts'
-import { type Beliefs, type Change, demand, differences, fresh, unknown, Violation } from './beliefs.ts'
+import { type Beliefs, type Change, demand, differences, fresh, minus, plus, unknown, Violation } from './beliefs.ts'
 import { observeNode, observeSite, secretsIn } from './observe.ts'
 import { BackupLedger, checkEntrances, checkLastBackup, checkRestraint, checkRollout } from './promises.ts'
-import { fullPaths } from './sandbox/files.ts'
+import { rivalOf } from './rivals.ts'
+import { fullPaths, readOnlyPaths } from './sandbox/files.ts'
 import { Process, sleep } from './sandbox/time.ts'
 import type { Cut, Mishaps, Step } from './sequence.ts'
 import { type Output, runCommand } from './site/laptop.ts'
@@ -14,6 +15,31 @@ import { Site } from './site/site.ts'
 const patienceMs = 360_000
 /** Longer than the interval at which nodes prune their backups. */
 const fullDiskMs = 65_000
+/** The longest that a node stays cut off or read-only. It is longer than a client waits for a silent agent. */
+const outageMs = 70_000
+
+/** Whether a command may end with another exit code than 0. */
+export function isHindered({ full, isReadOnly, isCutOff, races }: Mishaps): boolean {
+  return full !== undefined || isReadOnly === true || isCutOff === true || races === true
+}
+
+/** What a command may leave. With 0 it is in force, with 3 it may be pending, and with any other code it has changed nothing. */
+function outcomesOf({ change, firstHalf }: Command, { exit, stdout }: Output): readonly Change[] {
+  const printed = secretsIn(stdout).at(-1)
+  if (exit === 0) return [{ ...change, ...(printed !== undefined && { token: printed }) }]
+  return exit === 3 || exit === 'interrupted' ? [change, ...(firstHalf ? [firstHalf] : []), {}] : [{}]
+}
+
+/** Two changes of the same beliefs, one after the other. Each has added to a list, or removed from it. */
+function combined(before: Beliefs, first: Change, second: Change): Change {
+  const lists = (['keys', 'banned', 'members'] as const).flatMap((name) => {
+    const [one, other] = [first[name], second[name]]
+    if (typeof one !== 'object' || typeof other !== 'object') return []
+    const removed = before[name].filter((each) => !one.includes(each) || !other.includes(each))
+    return [[name, minus(plus(one, ...other), ...removed)] as const]
+  })
+  return { ...first, ...second, ...Object.fromEntries(lists) }
+}
 
 /** A command, and what it promises. */
 export interface Command {
@@ -108,25 +134,27 @@ export class Owner {
     return this.run(command, this.step)
   }
 
-  /** A command that succeeds does all that it promises. Any other does all of it or nothing. */
+  /** Demands what the exit code promises. Returns whether the command took effect. */
   async run(command: Command, mishaps: Mishaps = {}): Promise<boolean> {
-    const { line, on = this.pick(this.nodes), mayRefuse = false, isRepair = false } = command
+    const { line, on = this.pick(this.nodes), change, mayRefuse = false, isRepair = false } = command
+    if (mishaps.races === true && !isRepair) return this.#race(command, on)
     const broken = isRepair ? await observeNode(this, on) : undefined
-    const { exit, stdout, stderr } = await this.suffer(line, on, mishaps)
-    const { full, isRepeated = false } = mishaps
-    const isExcused = mayRefuse || exit === 'interrupted' || full !== undefined
+    const output = await this.suffer(line, on, mishaps, () => this.#demandKnownElsewhere(command, on))
+    const { exit, stderr } = output
+    const isExcused = mayRefuse || exit === 'interrupted' || isHindered(mishaps)
     // A repeated command may find nothing left to do.
-    demand(exit === 0 || isExcused || isRepeated, 'succeeds', stderr)
-    const printed = secretsIn(stdout).at(-1)
-    const change = { ...command.change, ...(exit === 0 && printed !== undefined && { token: printed }) }
-    if (exit === 0 || !isExcused) return this.expect([change], on)
+    demand(exit === 0 || isExcused || mishaps.isRepeated === true, 'succeeds', stderr)
+    if (exit === 0) return this.expect(outcomesOf(command, output), on)
+    if (!isExcused) return this.expect([change], on)
     await this.site.quietFor(command.delayMs ?? 8_000)
-    if (command.firstHalf !== undefined) {
+    // The exit code is that of the repetition, and says nothing about the first run.
+    const outcomes = outcomesOf(command, mishaps.isRepeated ? { ...output, exit: 3 } : output)
+    if (broken === undefined) {
       const before = this.beliefs
-      await this.expect([change, command.firstHalf, {}], on)
-      return differences(this.beliefs, before, []).length > 0
+      const isFirst = await this.expect(outcomes, on)
+      if (command.firstHalf !== undefined) return differences(this.beliefs, before, []).length > 0
+      return isFirst && outcomes.length > 1
     }
-    if (broken === undefined) return this.expect([change, {}], on)
     // A worker has no objects of its own to compare.
     const untouched: Change = { ...broken, objects: unknown }
     const isUntouched = differences(await this.until(() => observeNode(this, on)), untouched, []).length === 0
@@ -134,10 +162,50 @@ export class Owner {
     return this.expect([change], on)
   }
 
-  /** Runs a command with these mishaps, and returns its last output. Compares nothing. */
-  async suffer(line: string, on: Machine, { cut, full, isRepeated, losesPower }: Mishaps): Promise<Output> {
+  async #race(command: Command, on: Machine): Promise<boolean> {
+    const before = this.beliefs
+    const rival = await rivalOf(this, command.line, on)
+    const [own, other] = await Promise.all([this.#type(command.line, on), this.#type(rival.line, rival.on)])
+    await this.site.quietFor(command.delayMs ?? 8_000)
+    const outcomes = outcomesOf(command, own).flatMap((one) =>
+      outcomesOf(rival, other).flatMap((two) => [combined(before, one, two), combined(before, two, one)]),
+    )
+    await this.expect(outcomes)
+    for (const machine of this.site.running) if (this.beliefs.banned.includes(machine.id)) machine.powerOff()
+    return own.exit === 0
+  }
+
+  /** A node that is still cut off has reported success, so the others must have the change without it. */
+  async #demandKnownElsewhere({ change, isRepair }: Command, on: Machine): Promise<void> {
+    const other = this.nodes.find((node) => node !== on && node.isServer)
+    if (other === undefined || isRepair === true) return
+    const wrong = differences(await observeNode(this, other), change, this.#past)
+    demand(wrong.length === 0, 'exit code', `it is 0, but ${other.name} does not have the new ${wrong.join()}`)
+  }
+
+  /**
+   * Runs a command with these mishaps, and returns its last output. Compares nothing.
+   * @param onSuccessApart runs if the command succeeds while its node is cut off
+   */
+  async suffer(
+    line: string,
+    on: Machine,
+    { cut, full, isRepeated, losesPower, isReadOnly, isCutOff }: Mishaps,
+    onSuccessApart?: () => Promise<void>,
+  ): Promise<Output> {
     const freed = full && this.#fillDisk(full, on)
-    let output = await this.#type(line, on, cut)
+    if (isReadOnly) readOnlyPaths.add(on.path('/var/lib/muster'))
+    if (isCutOff) this.site.lan.isolate(on.index)
+    const typed = this.#type(line, on, cut)
+    if (isReadOnly || isCutOff) {
+      this.site.tell(`${on.name} is ${isCutOff ? 'cut off' : 'read-only'}`)
+      const early = await Promise.race([typed, sleep(outageMs)])
+      if (isCutOff && early?.exit === 0) await onSuccessApart?.()
+      readOnlyPaths.clear()
+      this.site.lan.isolate(undefined)
+      this.site.tell(`${on.name} is repaired`)
+    }
+    let output = await typed
     await freed
     if (losesPower === true) {
       await this.site.cutPower()
@@ -196,6 +264,8 @@ export class Owner {
 
   async #type(line: string, on: Machine | undefined, cut?: Cut): Promise<Output> {
     const output = await runCommand(this.site, on, line, cut)
+    const isExplained = output.exit !== 3 || output.stderr.includes('`muster ')
+    demand(isExplained, 'exit code', 'it is 3, but no command says how to go on')
     for (const secret of secretsIn(output.stdout)) this.secrets.add(secret)
     return output
   }

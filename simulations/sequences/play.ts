@@ -9,7 +9,7 @@ import { bootstrap } from './operations/arrange.ts'
 import { keepingData } from './operations/volumes.ts'
 import { playOverlap } from './overlaps/overlap.ts'
 import { Owner } from './owner.ts'
-import { fullPaths } from './sandbox/files.ts'
+import { fullPaths, readOnlyPaths } from './sandbox/files.ts'
 import { inVirtualTime, sleep } from './sandbox/time.ts'
 import type { Result, Sequence } from './sequence.ts'
 import { Shop } from './site/shop.ts'
@@ -69,6 +69,7 @@ export function play(sequence: Sequence, scratch: string): Promise<Result> {
     process.off('uncaughtException', reject)
     for (const machine of owner.site.machines) machine.powerOff()
     fullPaths.clear()
+    readOnlyPaths.clear()
     process.chdir(scratch)
     const { user, system } = process.cpuUsage(before)
     return {

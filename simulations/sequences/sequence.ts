@@ -15,6 +15,12 @@ export interface Mishaps {
   readonly isRepeated?: boolean
   /** Whose data partition is full meanwhile, or the state partition of the node that takes the command. */
   readonly full?: 'every node' | 'one node' | 'workers' | 'state'
+  /** The state partition of the node that takes the command is read-only meanwhile. */
+  readonly isReadOnly?: boolean
+  /** That node's cable was pulled a moment ago. */
+  readonly isCutOff?: boolean
+  /** A colleague runs another command at the same moment. */
+  readonly races?: boolean
 }
 
 export interface Step extends Mishaps {

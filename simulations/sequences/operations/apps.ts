@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 import { appPaths } from '../../../src/apps/places.ts'
 import { isFinal } from '../../../src/apps/record.ts'
 import { demand } from '../beliefs.ts'
-import type { Owner } from '../owner.ts'
+import { isHindered, type Owner } from '../owner.ts'
 import type { Mishaps } from '../sequence.ts'
 import { partsOf, writeRelease } from '../site/apps.ts'
 
@@ -79,9 +79,10 @@ async function attempt(
   exitCode = 0,
 ): Promise<void> {
   const { exit, stderr } = await owner.suffer(`${line} ${owner.signed}`, owner.pick(owner.nodes), mishaps)
-  demand(exit === exitCode || exit === 'interrupted' || mishaps.full !== undefined, 'succeeds', stderr)
+  demand(exit === exitCode || exit === 'interrupted' || isHindered(mishaps), 'succeeds', stderr)
   await owner.expect([{}])
-  await expectOne(owner, after, ...(exit === 0 ? [] : [believed(owner)]))
+  const isOpen = exit === 3 || exit === 'interrupted' || (exit !== 0 && mishaps.isRepeated === true)
+  await expectOne(owner, exit === 0 || isOpen ? after : believed(owner), ...(isOpen ? [believed(owner)] : []))
 }
 
 async function nextRelease(owner: Owner, ending = ''): Promise<Versions & { readonly path: string }> {

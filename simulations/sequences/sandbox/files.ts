@@ -7,12 +7,15 @@ import { Process } from './time.ts'
 
 /** Nothing can be written below these paths. */
 export const fullPaths = new Set<string>()
+export const readOnlyPaths = new Set<string>()
 
 function isFull(path: string): boolean {
   return fullPaths.values().some((full) => path.startsWith(full))
 }
 
 export function requireSpace(path: string): void {
+  if (readOnlyPaths.values().some((each) => path.startsWith(each)))
+    throw Object.assign(new Error('read-only file system'), { code: 'EROFS' })
   if (isFull(path)) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
 }
 
