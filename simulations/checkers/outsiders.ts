@@ -1,6 +1,7 @@
 import type { Hash, NodeId } from '../../src/core/model/ids.ts'
 import type { Message } from '../../src/core/model/message.ts'
 import type { CertifiedPlan } from '../../src/core/model/plan.ts'
+import { awaitsPlan } from '../../src/core/model/statement.ts'
 import type { OverlayIntent } from '../../src/core/overlay/intent.ts'
 import type { Write } from '../../src/core/ports.ts'
 import type { Machine } from '../world/machine.ts'
@@ -146,6 +147,7 @@ export function outsiderChecker(world: () => World, violations: Violations): Wat
       if (message.kind !== 'statement' || message.signed.statement.kind !== 'ban') return
       const { statement, signer, signature } = message.signed
       const { subjects, clusterId } = statement
+      if (awaitsPlan(statement, to.core?.glance().chain.newest?.plan.header.epoch)) return
       // Only what an operator did order counts. A liar may forge the same ban.
       if (!subjects.every((id) => world().accessOperator.ordered.has(id))) return
       if (to.identity?.crypto.verifyOperator(signer, 'muster/order/1', statement, signature) !== true) return

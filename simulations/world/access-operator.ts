@@ -7,6 +7,7 @@ import {
   writeTicket,
 } from '../../src/core/model/access.ts'
 import type { Hash, NodeId } from '../../src/core/model/ids.ts'
+import { levelOf } from '../../src/core/model/level.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
 import { assignmentOf } from '../../src/core/model/plan.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
@@ -61,6 +62,7 @@ interface Site {
 type Step = (access: AccessSettings) => Partial<AccessSettings>
 
 interface Ban {
+  awaitsPlan?: boolean
   readonly subjects: readonly NodeId[]
   readonly until: number
   /** The operator knows what it costs. */
@@ -225,8 +227,9 @@ export class AccessOperator {
     if (requestId === requests.access) this.#stepTakenAt = now
     const [ban] = this.#bans
     if (requestId !== requests.ban || ban === undefined) return
-    ban.isTaken = true
     ban.againAt = now + againMs
+    if (ban.awaitsPlan === true) return
+    ban.isTaken = true
     for (const id of ban.subjects) this.banned.add(id)
   }
 
@@ -371,7 +374,11 @@ export class AccessOperator {
     const isDone = subjects.every((id) => accessOf(plan.body).banned.includes(id))
     if (isDone || (!ban.isTaken && now > ban.until)) return void this.#bans.shift()
     for (const id of subjects) this.ordered.add(id)
-    this.#give(target, requests.ban, { kind: 'ban', ...aboutOf(plan), subjects }, { isForced })
+    // Every other ban is signed as by the command of the previous release, which leaves `after` out.
+    const isVoter = subjects.some((id) => plan.header.voters.includes(id))
+    ban.awaitsPlan = !isForced && isVoter && levelOf(plan.header) >= 6 && ban.until % 2_000 < 1_000
+    const after = ban.awaitsPlan ? { after: accessOf(plan.body).banned.length } : {}
+    this.#give(target, requests.ban, { kind: 'ban', ...aboutOf(plan), subjects, ...after }, { isForced })
   }
 
   /** Lets in a machine of the site that stays outside, and brings its file up to date. */

@@ -13,6 +13,14 @@ import { unreachedIn } from './unreached.ts'
 /** A smaller difference is clock drift, not a step. */
 const clockStepSeconds = 10
 
+/** The reason in the answer to a request that was accepted, but could not be written to disk. */
+export const unsaved = 'Unsaved'
+
+function cannotWrite(failure: string): LocalAnswer {
+  const message = `this node cannot write its state and accepts no requests until it can: ${failure}`
+  return { accepted: false, reason: 'CannotWrite', message }
+}
+
 export interface AgentComponents extends Pick<
   Components,
   'time' | 'identity' | 'network' | 'subnetwork' | 'overlay'
@@ -44,6 +52,8 @@ export class Agent {
   }[] = []
   readonly #answers = new Map<number, (answer: LocalAnswer) => void>()
   readonly #watchers = new Set<() => void>()
+  /** Those of the current turn. */
+  #effects: readonly Effect[] = []
   #nextRequestId = 1
   #waiting: AbortController | undefined
   #stopping = false
@@ -136,10 +146,7 @@ export class Agent {
    * request is dropped and the promise never resolves: a caller that has given up assumes that nothing happened.
    */
   request(request: LocalRequest, isWanted: () => boolean = () => true): Promise<LocalAnswer> {
-    if (this.#storeFailure !== undefined) {
-      const message = `this node cannot write its state and accepts no requests until it can: ${this.#storeFailure}`
-      return Promise.resolve({ accepted: false, reason: 'CannotWrite', message })
-    }
+    if (this.#storeFailure !== undefined) return Promise.resolve(cannotWrite(this.#storeFailure))
     return new Promise((resolve) => {
       this.#requests.push({ request, isWanted, resolve })
       this.#wake()
@@ -191,7 +198,18 @@ export class Agent {
   }
 
   async #applyEffects(effects: readonly Effect[]): Promise<void> {
+    this.#effects = effects
     for (const effect of effects) await this.#applyEffect(effect)
+  }
+
+  /** No caller waits for the disk. A request that the core has already accepted takes effect once the write succeeds. */
+  #answerAll(failure: string): void {
+    for (const { resolve } of this.#requests.splice(0)) resolve(cannotWrite(failure))
+    for (const effect of this.#effects) {
+      if (effect.kind !== 'answer') continue
+      const { requestId, answer } = effect
+      this.#answers.get(requestId)?.(answer.accepted ? { ...answer, reason: unsaved, message: failure } : answer)
+    }
   }
 
   async #applyEffect(effect: Effect): Promise<void> {
@@ -283,6 +301,7 @@ export class Agent {
         this.#storeFailure = errorText(error)
         if (isNew) {
           logger.error({ reason: 'StateNotWritable' }, this.#storeFailure)
+          this.#answerAll(this.#storeFailure)
           this.#notifyWatchers()
         }
         this.#failedWrites += 1

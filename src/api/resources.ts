@@ -362,6 +362,8 @@ export interface AccessResource extends Resource<'Access'>, WithPending {
   /** Pending nodes: they have the token, but are not admitted. */
   readonly guests: readonly (MachineName & Dated & { readonly since: Instant; readonly fault: TicketFault })[]
   readonly banned: readonly {
+    /** This node acts on the ban, but no plan has it yet. */
+    readonly isPending?: true
     readonly nodeId: NodeId
     readonly name: string
     /** Its addresses that the responding node blocks. */

@@ -1,9 +1,10 @@
 import { join } from 'node:path'
 import type { StatusResource } from '../api/resources.ts'
 import type { MusterClient } from '../client/client.ts'
-import type { ChangeResult, ClientEvent, RequestOptions } from '../client/types.ts'
+import type { ClientEvent, RequestOptions } from '../client/types.ts'
 import { type FlagValues, type Invocation } from './command.ts'
 import { confirmSigning, operatorKeyPath } from './operator-key.ts'
+import { noteSubmitted } from './outcome.ts'
 import { reportExposure } from './report-exposure.ts'
 import { closeSiteSocket, sharedPassphraseOf, siteSocketOf } from './site-access.ts'
 
@@ -66,13 +67,12 @@ export async function closeClientOf(invocation: Invocation): Promise<void> {
 }
 
 /** The options of a call: the command's signal, and a listener that prints each event that has a message. */
-export function optionsOf(
-  { signal, terminal }: Invocation,
-  onEvent?: (event: ClientEvent) => void,
-): RequestOptions {
+export function optionsOf(invocation: Invocation, onEvent?: (event: ClientEvent) => void): RequestOptions {
+  const { signal, terminal } = invocation
   return {
     signal,
     onEvent: (event) => {
+      noteSubmitted(invocation, event)
       if ('message' in event)
         terminal.stderr.write(`${event.type === 'warning' ? 'warning: ' : ''}${event.message}\n`)
       onEvent?.(event)
@@ -82,10 +82,4 @@ export function optionsOf(
 
 export async function statusOf(invocation: Invocation): Promise<StatusResource> {
   return (await clientOf(invocation)).status(optionsOf(invocation))
-}
-
-/** What to print for a request that stays pending because the voters have lost quorum; undefined if they have not. */
-export function noQuorumText({ noQuorum }: Pick<ChangeResult, 'noQuorum'>): string | undefined {
-  if (noQuorum === undefined) return undefined
-  return `Pending: the request is stored, and takes effect only when the voters regain quorum. ${noQuorum.message}\n${noQuorum.hint}`
 }

@@ -5,6 +5,7 @@ import { findCommand, parseCommand, takeHost, usage } from './arguments.ts'
 import { type Command, type Invocation, type Terminal } from './command.ts'
 import { commands, sections } from './commands.ts'
 import { commandHelp, fittedHelp, overview } from './help.ts'
+import { unknownOutcome } from './outcome.ts'
 import { isForSite, nodeNameOf } from './site-access.ts'
 import { siteOf, usesSite } from './site-defaults.ts'
 import { folded } from '../terminal/table.ts'
@@ -88,6 +89,8 @@ async function runCommand(
     if (site === undefined) return await run(invocation)
     return await (await import('./site-run.ts')).runInSite(invocation, site, run)
   } catch (error) {
+    const pending = unknownOutcome(invocation, error)
+    if (pending !== undefined) throw pending
     // The client rejects with the signal's reason. ^C also kills ssh, whose failure would only confuse.
     if (signal.aborted && (error === signal.reason || host !== undefined)) return 1
     throw error

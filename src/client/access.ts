@@ -3,7 +3,7 @@ import type { AccessSettings, Admission } from '../core/model/access.ts'
 import { type NodeId, sortedIds } from '../core/model/ids.ts'
 import { sameData } from '../core/model/same-data.ts'
 import { addressesIn } from '../core/node/blocked-addresses.ts'
-import { MusterError, usage } from '../errors/index.ts'
+import { messageOf, MusterError, usage } from '../errors/index.ts'
 import {
   accessRequest,
   admitRequest,
@@ -18,15 +18,12 @@ import {
 import { isNodeId } from './input.ts'
 import { type KeyFile, readOperatorKey } from './operator.ts'
 import { namedNode, reviewNodes } from './review.ts'
-import { conflict, requireOperator, type Session } from './session.ts'
+import { appliedWithinMs, conflict, requireOperator, type Session } from './session.ts'
 import type { ChangeResult, NamedNode, VoucherOptions } from './types.ts'
 import { warnOfStranding } from './volumes.ts'
 import { requireLevel } from './site-level.ts'
 
 // The use cases that decide who belongs to the cluster. Each reads the settings, signs, submits, and waits for the plan.
-
-/** How long to wait for the plan that applies a request. */
-const appliedWithinMs = 10_000
 
 export async function admit(session: Session, names: readonly string[]): Promise<readonly NamedNode[]> {
   const { key, current } = await begin(session)
@@ -37,16 +34,38 @@ export async function admit(session: Session, names: readonly string[]): Promise
   await reviewNodes(session, 'admit', nodes)
   const tickets = await ticketsFor(key, current, nodes)
   if (tickets.length > 0) await submitWithTickets(session, tickets.at(-1)!, tickets.slice(0, -1))
-  for (const node of nodes) session.emit({ type: 'admitted', node })
+  const waiting = await untilAdmitted(session, current, nodes)
+  for (const node of nodes) if (!waiting.includes(node)) session.emit({ type: 'admitted', node })
   if (!(await isTokenKey(key, current)))
     session.warn(
       'not-token-key',
       `a new node trusts only the key in its token, ${current.tokenKey?.slice(0, 12)}…: if it stays pending, admit it with that key`,
     )
-  return nodes
+  if (waiting.length === 0) return nodes
+  throw new MusterError('ERR_PENDING', {
+    detail: `The admission of ${waiting.map(({ name }) => name).join(', ')} is stored, and takes effect when the machine connects`,
+    remedy: '`muster get nodes` shows when it has joined. To keep it out, run `muster node ban`.',
+  })
 }
 
-/** The token is rotated second, so that no node passes the new one to a banned machine. */
+/** Returns the nodes that do not show their join ticket to the cluster yet. */
+function untilAdmitted(
+  session: Session,
+  { self }: AccessResource,
+  nodes: readonly NamedNode[],
+): Promise<readonly NamedNode[]> {
+  const waiting = async (): Promise<readonly NamedNode[]> => {
+    const { guests } = await session.call('GET /v1/access')
+    const { items } = await session.call('GET /v1/members')
+    const isInside = (id: NodeId): boolean =>
+      items.some(({ nodeId, role, liveness }) => nodeId === id && (role !== '' || liveness === 'alive')) &&
+      !guests.some(({ nodeId }) => nodeId === id)
+    return nodes.filter(({ nodeId }) => nodeId !== self.nodeId && !isInside(nodeId))
+  }
+  return session.poll(waiting, (left) => left.length === 0, appliedWithinMs)
+}
+
+/** The token is rotated second, so that no node passes the new one to a banned machine. A repetition only rotates it. */
 export async function ban(
   session: Session,
   names: readonly string[],
@@ -56,7 +75,7 @@ export async function ban(
   const { items } = await session.call('GET /v1/members')
   const hint = '`muster get nodes` and `muster access` list the nodes'
   const nodes = names.map((name) =>
-    namedNode(name, findMember(name, items) ?? findPending(name, current, hint)),
+    namedNode(name, findMember(name, items) ?? findBannedName(name, current) ?? findPending(name, current, hint)),
   )
   const ids = nodes.map(({ nodeId }) => nodeId)
   if (ids.includes(current.self.nodeId))
@@ -69,15 +88,47 @@ export async function ban(
     items.flatMap(({ nodeId, name }) => (ids.includes(nodeId) ? name : [])),
   )
   await reviewNodes(session, 'ban', nodes, { addresses: Object.values(addresses).flat() })
-  await session.submit(await banRequest(key, current, addresses, isForced))
-  const isBanned = ({ banned }: AccessResource): boolean =>
-    ids.every((id) => banned.some(({ nodeId }) => nodeId === id))
-  await pollAccess(session, isBanned)
+  if (!ids.every((id) => bannedByPlan(current).includes(id))) {
+    const after = !isForced && (await needsPlan(session, current, ids)) ? bannedByPlan(current).length : undefined
+    await session.submit(await banRequest(key, current, addresses, isForced, after))
+    if (after !== undefined) await untilBanned(session, nodes, after)
+  }
   for (const node of nodes) session.emit({ type: 'banned', node })
   warnAfterBan(session, nodes, items)
-  return rotate(session, key, await session.call('GET /v1/access')).catch((error: unknown) => {
-    session.warn('token-exposed', 'the ban stands, but the token may still be valid. Repeat the command.')
-    throw error
+  try {
+    const isDone = (access: AccessResource): boolean => ids.every((id) => bannedByPlan(access).includes(id))
+    const result = await rotate(session, key, await session.call('GET /v1/access'))
+    return { ...result, applied: result.applied && isDone(await pollAccess(session, isDone)) }
+  } catch (error) {
+    session.signal.throwIfAborted()
+    const detail = `The ban stands, but the token may still be valid. ${messageOf(error).replace(/\.$/, '')}`
+    const remedy = 'Run the same `muster node ban` again, which rotates the token.'
+    throw new MusterError('ERR_PENDING', { detail, remedy }, { cause: error })
+  }
+}
+
+function bannedByPlan({ banned }: AccessResource): readonly NodeId[] {
+  return banned.flatMap(({ nodeId, isPending }) => (isPending ? [] : nodeId))
+}
+
+/** Only the voters can tell whether the cluster can spare a voter or a server. */
+async function needsPlan(session: Session, { level }: AccessResource, ids: readonly NodeId[]): Promise<boolean> {
+  if (level < 6) return false
+  const { voters, items } = await session.call('GET /v1/plan')
+  const servers = items.flatMap(({ nodeId, role }) => (role === 'control-plane' ? nodeId : []))
+  return ids.some((id) => voters.includes(id) || servers.includes(id))
+}
+
+/** Throws ERR_PENDING, or ERR_ORDER_REFUSED if another ban has come first. */
+async function untilBanned(session: Session, nodes: readonly NamedNode[], after: number): Promise<void> {
+  const banned = bannedByPlan(await pollAccess(session, (access) => bannedByPlan(access).length !== after))
+  if (nodes.every(({ nodeId }) => banned.includes(nodeId))) return
+  if (banned.length !== after)
+    throw new MusterError('ERR_ORDER_REFUSED', { detail: 'another ban came first: see `muster access`' })
+  throw new MusterError('ERR_PENDING', {
+    detail: `The ban of ${nodes.map(({ name }) => name).join(', ')} is pending: the voters have not applied it, and the token is not rotated`,
+    remedy:
+      '`muster why` lists it until they have, and it cannot be withdrawn. Run the command again to rotate the token, or with --force to ban without the voters.',
   })
 }
 
@@ -301,6 +352,11 @@ function findMember(wanted: string, members: readonly MemberItem[]): NodeId | un
   if (found.length > 1)
     throw usage(`${wanted} is ambiguous: use one of ${found.map(({ nodeId }) => nodeId).join(', ')}`)
   return found[0]?.nodeId
+}
+
+/** A banned node soon leaves the list of nodes, and the command may have to be repeated. */
+function findBannedName(wanted: string, { banned }: AccessResource): NodeId | undefined {
+  return banned.findLast(({ name }) => isName(wanted) && name === wanted)?.nodeId
 }
 
 /** Whether a word is neither a fingerprint nor an id. A machine could use those of another one as its hostname. */

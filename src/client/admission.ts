@@ -37,20 +37,23 @@ export function admitRequest(
 }
 
 /**
- * Bans nodes immediately and permanently.
+ * Bans nodes permanently.
  * @param addresses of each of them, as far as they are known
+ * @param after as in `BanStatement`
  */
 export async function banRequest(
   key: KeyFile,
   current: AccessResource,
   addresses: Readonly<Record<NodeId, readonly string[]>>,
   isForced: boolean,
+  after?: number,
 ): Promise<SignedRequestBody> {
   const request = await signed(key, current, {
     kind: 'ban',
     ...about(current),
     subjects: Object.keys(addresses).toSorted(),
     addresses,
+    ...(after !== undefined && { after }),
   })
   return isForced ? { ...request, force: true } : request
 }

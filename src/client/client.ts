@@ -243,7 +243,7 @@ export class MusterClient {
     return this.#session(options).call('GET /v1/access')
   }
 
-  /** Admits pending nodes by fingerprint or id. Hostnames need `confirm`. */
+  /** Admits pending nodes by fingerprint or id. Hostnames need `confirm`. Throws ERR_PENDING for one that is not connected. */
   async admit(nodes: readonly string[], options?: RequestOptions): Promise<readonly NamedNode[]> {
     const { admit } = await import('./access.ts')
     return admit(this.#session(options), nodes)
@@ -329,10 +329,10 @@ export class MusterClient {
     await this.#session(options).call('POST /v1/drain', { cancel: true, drainMs: 0 })
   }
 
-  /** Requests the removal of a dead node. A name needs `confirm`; an id does not. */
-  async remove(node: string, options?: RequestOptions): Promise<RemoveResult> {
+  /** Removes a dead node, and waits for that if `timeoutMs` is given. A name needs `confirm`; an id does not. */
+  async remove(node: string, options: WaitOptions = {}): Promise<RemoveResult> {
     const { remove } = await import('./nodes.ts')
-    return remove(this.#session(options), node)
+    return remove(this.#session(options), node, options)
   }
 
   /** Releases the node from quarantine, which needs `confirm`. Returns the agent's message. */

@@ -24,6 +24,7 @@ export async function leave(session: Session, options: LeaveOptions): Promise<vo
   const warnOfRest = await warnOfLeaving(session, options.drain !== false)
   let lastMessage = ''
   let movingMs = 0
+  session.beforeSubmit()
   for (;;) {
     const askedAt = performance.now()
     const { reason, message, stranded, isMoving } = await session.call('POST /v1/leave', request)

@@ -1,28 +1,56 @@
 import type { MemberItem } from '../api/resources.ts'
-import { type MusterError, usage } from '../errors/index.ts'
+import { formatAge } from '../core/status/phrases.ts'
+import { MusterError, usage } from '../errors/index.ts'
 import { isNodeId } from './input.ts'
 import { keepRequest, removeRequest, withoutRequest } from './operator.ts'
 import { namedNode, reviewNodes } from './review.ts'
 import { requireOperator, type Session } from './session.ts'
-import type { RemoveResult } from './types.ts'
+import type { ChangeResult, RemoveResult, WaitOptions } from './types.ts'
 import { warnOfStranding } from './volumes.ts'
 
 // Signed requests about single nodes.
 
-export async function remove(session: Session, name: string): Promise<RemoveResult> {
+export async function remove(
+  session: Session,
+  name: string,
+  { timeoutMs = 0 }: WaitOptions,
+): Promise<RemoveResult> {
   const current = await session.call('GET /v1/spec')
   requireOperator(current)
   const { dead, now } = await findDead(session, name, current.spec.timers.antiEntropyIntervalMs)
   await warnOfStranding(session, [dead.name])
   await reviewNodes(session, 'remove', [namedNode(name, dead.nodeId)])
   const { message } = await session.submit(await removeRequest(await session.key(), current, dead))
-  return {
+  const result = {
     message,
-    noQuorum: await session.lostQuorum(),
     name: dead.name || dead.nodeId,
     isServer: dead.role === 'control-plane',
     silentMs: dead.lastHeard === null ? undefined : now - dead.lastHeard,
     deadAfterMs: current.spec.timers.deadAfterMs,
+  }
+  const { silentMs, deadAfterMs } = result
+  const silence = silentMs === undefined ? 'has not been heard from' : `has been silent for ${formatAge(silentMs)}`
+  session.emit({
+    type: 'waiting',
+    message: `${result.name} ${silence}. The voters remove it after ${formatAge(deadAfterMs)} of silence.`,
+    status: undefined,
+  })
+  return { ...result, ...(await untilRemoved(session, dead, timeoutMs)) }
+}
+
+/** Waits only while waiting can help. Throws ERR_ORDER_REFUSED if the node comes back. */
+async function untilRemoved(session: Session, dead: MemberItem, timeoutMs: number): Promise<ChangeResult> {
+  const startedAt = performance.now()
+  for (; ; await session.sleep(500)) {
+    const { items } = await session.call('GET /v1/members')
+    const node = items.find(({ nodeId }) => nodeId === dead.nodeId)
+    if (!node?.role) return { applied: true }
+    if (node.liveness === 'alive' && node.incarnation > dead.incarnation)
+      throw new MusterError('ERR_ORDER_REFUSED', { detail: `${node.name} has come back, and stays` })
+    const noQuorum = await session.lostQuorum()
+    const alive = items.filter(({ liveness }) => liveness === 'alive')
+    const isHeld = noQuorum !== undefined || (node.role === 'control-plane' && alive.length < 3)
+    if (isHeld || performance.now() - startedAt >= timeoutMs) return { applied: false, noQuorum }
   }
 }
 

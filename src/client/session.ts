@@ -23,6 +23,9 @@ export interface Connection {
   readonly confirm: (review: SigningReview) => Promise<void>
 }
 
+/** How long to wait for the plan that applies a request. */
+export const appliedWithinMs = 10_000
+
 /** How often the agent is polled until a plan has applied a request. */
 const pollIntervalMs = 250
 
@@ -73,7 +76,14 @@ export class Session implements Connection {
   }
 
   submit(body: SignedRequestBody): Promise<SignedRequestResource> {
+    this.beforeSubmit()
     return this.call('POST /v1/order', body)
+  }
+
+  /** Announces a request that may take effect whatever becomes of this call. */
+  beforeSubmit(): void {
+    this.signal.throwIfAborted()
+    this.emit({ type: 'submitting' })
   }
 
   warn(code: WarningCode, message: string): void {

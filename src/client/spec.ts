@@ -15,13 +15,10 @@ import { checkSpecChange } from '../core/planner/spec-change.ts'
 import { hasCode, messageOf, MusterError } from '../errors/index.ts'
 import { persistentPaths, systemPaths } from '../os/model/layout.ts'
 import { newestSerial, specRequest } from './operator.ts'
-import { conflict, requireOperator, type Session } from './session.ts'
+import { appliedWithinMs, conflict, requireOperator, type Session } from './session.ts'
 import { type SpecChange, specChanges, withSettings } from './spec-changes.ts'
 import type { SpecOptions, SpecResult } from './types.ts'
 import { requireLevel } from './site-level.ts'
-
-/** How long to wait for the plan that applies a change. */
-const appliedWithinMs = 5_000
 
 /** How often single keys are set if a concurrent change wins each time. */
 const attemptsMax = 5
@@ -76,9 +73,15 @@ async function changeSpec(
     const verdict = current.source === 'plan' ? checkSpecChange(current.spec, wanted) : undefined
     if (verdict?.allowed === false) throw new MusterError('ERR_ORDER_REFUSED', { detail: verdict.message })
     refuseFlagValues(changes)
-    // The concurrent request made the same change.
-    if (reported !== undefined && changes.length === 0)
-      return { changes: reported, applied: true, generation }
+    // A concurrent or pending request makes the same change.
+    if (changes.length === 0 && !dryRun && (reported !== undefined || current.ordered)) {
+      reported ??= report(session, specChanges(current.spec, wanted), wanted)
+      const after = await untilDecided(session, newestSerial(current))
+      if (after === 'pending')
+        return { changes: reported, applied: false, generation, noQuorum: await session.lostQuorum() }
+      if (specChanges(after.spec, wanted).length > 0) continue
+      return { changes: reported, applied: true, generation: after.generation }
+    }
     const isToSign = changes.length > 0 && !dryRun
     if (isToSign) {
       requireOperator(current)
@@ -113,6 +116,11 @@ async function submit(
     if (!hasCode(error, 'ERR_ORDER_REFUSED') || newestSerial(await read()) < serial) throw error
     return 'conflict'
   }
+  return untilDecided(session, serial)
+}
+
+async function untilDecided(session: Session, serial: number): Promise<SpecResource | 'pending'> {
+  const read = (): Promise<SpecResource> => session.call('GET /v1/spec')
   const after = await session.poll(read, ({ operatorSerial }) => operatorSerial >= serial, appliedWithinMs)
   return after.operatorSerial >= serial ? after : 'pending'
 }

@@ -75,6 +75,8 @@ export type ClientEvent =
   | { readonly type: 'warning'; readonly code: WarningCode; readonly message: string }
   /** The goal is not reached yet, or the agent is slow. `status` is undefined while the agent does not respond. */
   | { readonly type: 'waiting'; readonly message: string; readonly status: StatusResource | undefined }
+  /** A request is being sent. From here on, it may take effect even if the call fails or is aborted. */
+  | { readonly type: 'submitting' }
   /** The agent is unreachable, and the call retries. */
   | { readonly type: 'unreachable'; readonly error: MusterError }
   /** What a drain is waiting for, or how it ended. */
@@ -192,7 +194,7 @@ export interface SpecOptions extends RequestOptions {
 }
 
 /** The result of `remove`. */
-export interface RemoveResult extends Pick<ChangeResult, 'noQuorum'> {
+export interface RemoveResult extends ChangeResult {
   readonly message: string
   readonly name: string
   readonly isServer: boolean

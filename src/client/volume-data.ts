@@ -425,6 +425,7 @@ export async function submit(session: Session, command: VolumeCommand): Promise<
   const { privateKeyText } = await (await session.key()).open(access.operators)
   const text = JSON.stringify(command)
   const { signer, signature } = signRequest(privateKeyText, { text }, 'muster/volume-command/1')
+  session.beforeSubmit()
   await request(session, 'POST /v1/volumes/command', {
     text,
     signer,

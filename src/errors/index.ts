@@ -1,6 +1,6 @@
 import { describeErrno } from './errno.ts'
 
-/** Exit codes of the command line: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid configuration. */
+/** Exit codes of the command line: 0 ok, 1 failed, 2 usage, 3 pending, not ready or timed out, 4 invalid configuration. */
 export type ExitCode = 0 | 1 | 2 | 3 | 4
 
 interface CatalogueEntry {
@@ -52,6 +52,11 @@ const catalogue = {
     message: 'The request was refused: {detail}.',
     hint: '`muster why` explains the state of this node, and `muster spec show` prints the cluster settings.',
     exitCode: 1,
+  },
+  ERR_PENDING: {
+    message: '{detail}.',
+    hint: '{remedy}',
+    exitCode: 3,
   },
   ERR_CONFIG_INVALID: {
     message: 'The configuration has {count} error(s).',

@@ -55,6 +55,7 @@ export function presentAccess(view: NodeView, { operatorKey }: NetworkToken): Ac
     banned: door.banned.map((nodeId) => ({
       nodeId,
       name: nameOf(nodeId),
+      ...(access?.banned.includes(nodeId) !== true && { isPending: true }),
       addresses: blocked.flatMap(([address, owners]) => (owners.includes(nodeId) ? [address] : [])),
     })),
     vouchers: (access?.vouchers ?? []).map(({ voucher, used }) => ({

@@ -4,7 +4,7 @@ import type { LocalAnswer } from '../../core/effect.ts'
 import type { LocalRequest } from '../../core/input.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
 import { type Time, within } from '../../system/time.ts'
-import type { Agent } from '../agent.ts'
+import { type Agent, unsaved } from '../agent.ts'
 
 /** A line is sent this often, so that the client knows that the node is alive. */
 const heartbeatMs = 5_000
@@ -47,9 +47,15 @@ export async function submit(
   return acceptedOrThrow(await agent.request(request, () => !response.destroyed))
 }
 
-/** Throws ERR_ORDER_REFUSED if the core has refused a request. */
+/** Throws ERR_ORDER_REFUSED if the core has refused a request, and ERR_PENDING if the disk has. */
 export function acceptedOrThrow({ accepted, reason, message }: LocalAnswer): SignedRequestResource {
   if (!accepted) throw new MusterError('ERR_ORDER_REFUSED', { detail: message })
+  if (reason === unsaved)
+    throw new MusterError('ERR_PENDING', {
+      detail: `This node cannot write the request to its disk: ${message.replace(/\.$/, '')}`,
+      remedy:
+        'The request takes effect when the disk is repaired, which `muster why` shows. To withdraw it, reboot the node first.',
+    })
   return { apiVersion, kind: 'OrderAnswer', accepted, reason, message }
 }
 

@@ -1,11 +1,13 @@
 import type { MusterClient } from '../../client/client.ts'
 import type { ChangeResult } from '../../client/types.ts'
 import type { Admission } from '../../core/model/access.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import { readSavedText } from '../../system/saved-text.ts'
-import { clientOf, noQuorumText, optionsOf } from '../agent-access.ts'
+import { clientOf, optionsOf } from '../agent-access.ts'
 import { spanMs, usage, wholeNumber } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
+import { reportOutcome } from '../outcome.ts'
 import { formatOf, printResource } from '../render.ts'
 import { reportExposure } from '../report-exposure.ts'
 import { accessText } from './access-text.ts'
@@ -58,7 +60,9 @@ pending nodes. Check the fingerprint: anyone who has the token can choose any ho
     distrustsNodes: true,
     summary: 'Ban nodes immediately and permanently, for example stolen ones',
     description: `Every other node cuts them off as soon as it learns of the ban: peer connections, overlay, Kubernetes API and etcd.
+Without --force, the voters must first agree that the cluster keeps its quorum.
 Their identities can never rejoin. The command then rotates the token that they hold, and prints the new one.
+If it is interrupted, run it again.
 Earlier install media stop working. For a server, use \`muster rekey\`; for a dead machine, \`muster node remove\`.`,
     positionals: [{ name: 'NODE', rest: true }],
     flags: { force: { type: 'boolean', summary: 'ban even if the cluster loses quorum' }, ...requestFlags },
@@ -68,8 +72,8 @@ Earlier install media stop working. For a server, use \`muster rekey\`; for a de
       const client = await clientOf(invocation)
       const force = flags.isSet('force')
       const result = await printingNewToken(invocation, (options) => client.ban(words, { ...options, force }))
-      terminal.stderr.write(`${words.join(', ')}: banned\n`)
-      reportRotation(invocation, result)
+      if (result.applied) terminal.stderr.write(`${words.join(', ')}: banned\n`)
+      return reportRotation(invocation, result)
     },
   },
   {
@@ -84,7 +88,7 @@ banned node, or one of its addresses; \`muster access\` lists them. The node its
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const result = await client.unblock(invocation.words, optionsOf(invocation))
-      report(invocation, result, `${invocation.words.join(', ')}: unblocked`)
+      return reportOutcome(invocation, result, `${invocation.words.join(', ')}: unblocked`)
     },
   },
   {
@@ -99,7 +103,7 @@ banned node, or one of its addresses; \`muster access\` lists them. The node its
     run: async (invocation) => {
       const admission = invocation.words[0] as Admission
       const result = await setAdmission(invocation, admission)
-      report(invocation, result, `admission is ${admission}: ${nextSteps[admission]}`)
+      return reportOutcome(invocation, result, `admission is ${admission}: ${nextSteps[admission]}`, 'set the previous policy through the same node')
     },
   },
   {
@@ -133,7 +137,7 @@ into the configuration and install media of new machines.`,
     examples: ['muster token rotate'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      reportRotation(invocation, await printingNewToken(invocation, (options) => client.rotateToken(options)))
+      return reportRotation(invocation, await printingNewToken(invocation, (options) => client.rotateToken(options)))
     },
   },
   {
@@ -184,13 +188,8 @@ const nextSteps: Readonly<Record<Admission, string>> = {
   voucher: '`muster voucher new` creates a voucher for new machines',
 }
 
-function report({ terminal }: Invocation, result: ChangeResult, done: string): void {
-  const pending = 'the request was accepted, and takes effect with the next plan'
-  terminal.stderr.write(`${result.applied ? done : (noQuorumText(result) ?? pending)}\n`)
-}
-
-function reportRotation(invocation: Invocation, result: ChangeResult): void {
-  report(
+function reportRotation(invocation: Invocation, result: ChangeResult): ExitCode {
+  return reportOutcome(
     invocation,
     result,
     invocation.site?.existing('pending')
@@ -217,7 +216,7 @@ async function setAdmission(invocation: Invocation, admission: Admission): Promi
 async function changeOperatorKeys(
   invocation: Invocation,
   method: keyof MusterClient & `${string}OperatorKey`,
-): Promise<void> {
+): Promise<ExitCode | void> {
   const client = await clientOf(invocation)
   const { site, words } = invocation
   const before = site && (await client.access(optionsOf(invocation))).operators
@@ -243,7 +242,7 @@ async function changeOperatorKeys(
       )
   }
   const count = result.operators.length
-  report(invocation, result, `the cluster has ${count} operator ${count === 1 ? 'key' : 'keys'}`)
+  return reportOutcome(invocation, result, `the cluster has ${count} operator ${count === 1 ? 'key' : 'keys'}`)
 }
 
 async function newVoucher(invocation: Invocation): Promise<void> {

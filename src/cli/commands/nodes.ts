@@ -1,10 +1,9 @@
-import type { RemoveResult } from '../../client/types.ts'
-import { formatAge } from '../../core/status/phrases.ts'
 import { hasCode } from '../../errors/index.ts'
-import { clientOf, noQuorumText, optionsOf } from '../agent-access.ts'
-import { usage } from '../arguments.ts'
+import { clientOf, optionsOf } from '../agent-access.ts'
+import { timeoutMsOf, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, timeFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
+import { reportOutcome } from '../outcome.ts'
 import { drainFlags } from './draining.ts'
 import { leaveOptionsOf } from './leaving.ts'
 
@@ -40,16 +39,19 @@ site backs up its volumes, they move to other nodes before the drain.`,
     description: `The node is removed, and its name and address are released, once a majority of the voters has not heard from it for
 \`dead_after\` (5 minutes by default). A dead server is removed only after another node has replaced it. For a live
 node, run \`muster node leave\` on it instead. A node that comes back before it is removed stays, and the request is
-dropped; one that comes back later rejoins. If the node is still listed much later, run the command again. Needs the
-operator key. The exit code is 3 if the voters have no quorum, and so cannot apply the request.`,
+dropped; one that comes back later rejoins. The command waits until the node is removed, and
+exits with 3 if the request is still pending. Needs the operator key.`,
     positionals: [{ name: 'NODE' }],
-    flags: { ...signingFlags, ...agentFlags },
+    flags: { timeout: timeFlag('600', 'how long to wait, in seconds or as 10m'), ...signingFlags, ...agentFlags },
     examples: ['muster node remove edge-3'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      const result = await client.remove(invocation.words[0] ?? '', optionsOf(invocation))
-      invocation.terminal.stderr.write(`${noQuorumText(result) ?? removalText(result)}\n`)
-      return result.noQuorum === undefined ? 0 : 3
+      const options = { ...optionsOf(invocation), timeoutMs: timeoutMsOf(invocation.flags) }
+      const result = await client.remove(invocation.words[0] ?? '', options)
+      if (result.isServer && !result.applied)
+        invocation.terminal.stderr.write('It is a server, so another node must replace it first.\n')
+      const done = `${result.name} is removed. The servers now delete its Kubernetes Node object.`
+      return reportOutcome(invocation, result, done, 'switch the node on')
     },
   },
   {
@@ -111,17 +113,4 @@ async function leave(invocation: Invocation): Promise<void> {
     throw error
   }
   return void terminal.stderr.write('this node has left the cluster\n')
-}
-
-function removalText({ message, name, isServer, silentMs, deadAfterMs }: RemoveResult): string {
-  const silence =
-    silentMs === undefined ? 'has not been heard from' : `has been silent for ${formatAge(silentMs)}`
-  return [
-    message,
-    `${name} ${silence}. The voters remove it after ${formatAge(deadAfterMs)} of silence.`,
-    ...(isServer
-      ? ['It is a server, so another node must replace it first. Make sure that there is one.']
-      : []),
-    `\`muster plan explain ${name}\` shows when it is removed. The servers then delete its Kubernetes Node object.`,
-  ].join('\n')
 }

@@ -3,7 +3,7 @@ import type { RolloutResource } from '../../api/resources.ts'
 import type { MusterClient } from '../../client/client.ts'
 import type { RolloutOptions } from '../../client/types.ts'
 import type { ExitCode } from '../../errors/index.ts'
-import { clientOf, noQuorumText, statusOf } from '../agent-access.ts'
+import { clientOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
@@ -133,25 +133,20 @@ strategy; settings that you do not give keep their values.`,
   },
 ]
 
-/** Makes one call, and prints the rollout that it returns. Returns 3 for a request that the voters cannot apply. */
+/** Makes one call, and prints the rollout that it returns. Returns 3 for a request that the voters have not applied. */
 async function run(
   invocation: Invocation,
   call: (client: MusterClient, options: RolloutOptions) => Promise<RolloutResource>,
   kind: 'reads' | 'requests' = 'requests',
 ): Promise<ExitCode> {
-  const { rolloutOptionsOf } = await import('../rollout/follow.ts')
+  const { reportRequest, rolloutOptionsOf } = await import('../rollout/follow.ts')
   const { rolloutText } = await import('../rollout/text.ts')
   const client = await clientOf(invocation)
   const rollout = await call(client, rolloutOptionsOf(invocation))
   await printResource(invocation.terminal, formatOf(invocation), rollout, (view) =>
     rolloutText(rollout, view),
   )
-  if (kind === 'reads' || rollout.serial <= rollout.applied) return 0
-  const { conditions } = await statusOf(invocation)
-  const noQuorum = conditions.find(({ type, status }) => type === 'VotersQuorum' && status === 'false')
-  if (noQuorum === undefined) return 0
-  invocation.terminal.stderr.write(`${noQuorumText({ noQuorum })}\n`)
-  return 3
+  return kind === 'reads' ? 0 : reportRequest(invocation, rollout)
 }
 
 async function delegate(invocation: Invocation): Promise<ExitCode> {

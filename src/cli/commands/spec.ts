@@ -1,11 +1,13 @@
 import { apiVersion } from '../../api/resources.ts'
 import type { SpecChange } from '../../client/spec-changes.ts'
 import type { SpecOptions, SpecResult } from '../../client/types.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { formatTable } from '../../terminal/table.ts'
-import { clientOf, noQuorumText, optionsOf } from '../agent-access.ts'
+import { clientOf, optionsOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
+import { reportOutcome } from '../outcome.ts'
 import { formatOf, formatterOf, printResource } from '../render.ts'
 
 const changeFlags: Readonly<Record<string, Flag>> = {
@@ -60,7 +62,7 @@ export const specCommands: readonly Command[] = [
     examples: ['muster spec set controlPlane=5', "muster spec set 'k3s.disable=[traefik]' --dry-run"],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      report(invocation, await client.setSpec(invocation.words, await specOptionsOf(invocation)))
+      return report(invocation, await client.setSpec(invocation.words, await specOptionsOf(invocation)))
     },
   },
   {
@@ -76,7 +78,7 @@ changed since it was written.`,
     run: async (invocation) => {
       const { path, text } = await readSpecFile(invocation)
       const client = await clientOf(invocation)
-      report(invocation, await client.applySpec(text, { ...(await specOptionsOf(invocation)), path }))
+      return report(invocation, await client.applySpec(text, { ...(await specOptionsOf(invocation)), path }))
     },
   },
 ]
@@ -111,12 +113,8 @@ async function changePrinterOf(invocation: Invocation): Promise<(changes: readon
   }
 }
 
-function report({ flags, terminal }: Invocation, result: SpecResult): void {
-  if (result.changes.length === 0 || flags.isSet('dry-run')) return
-  const noQuorum = noQuorumText(result)
-  const pending =
-    noQuorum === undefined
-      ? `the request was accepted; \`muster wait plan=${result.generation + 1}\` waits for the next plan`
-      : `${noQuorum}\nDo not request a different change on another node meanwhile: only one of them would be applied.`
-  terminal.stderr.write(`${result.applied ? `applied in plan generation ${result.generation}` : pending}\n`)
+function report(invocation: Invocation, result: SpecResult): ExitCode {
+  if (result.changes.length === 0 || invocation.flags.isSet('dry-run')) return 0
+  const done = `applied in plan generation ${result.generation}`
+  return reportOutcome(invocation, result, done, 'set the previous values through the same node')
 }

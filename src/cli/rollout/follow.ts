@@ -2,9 +2,10 @@ import type { RolloutResource } from '../../api/resources.ts'
 import type { ClientEvent, RolloutOptions, RolloutResult } from '../../client/types.ts'
 import type { ExitCode } from '../../errors/index.ts'
 import { Redraw } from '../../terminal/redraw.ts'
-import { optionsOf } from '../agent-access.ts'
+import { optionsOf, statusOf } from '../agent-access.ts'
 import { timeoutMsOf } from '../arguments.ts'
 import type { Invocation } from '../command.ts'
+import { hasSubmitted, reportOutcome } from '../outcome.ts'
 import { formatOf, printResource } from '../render.ts'
 import { strategyOf } from './strategy.ts'
 import { headline, rolloutText } from './text.ts'
@@ -23,6 +24,15 @@ export function rolloutOptionsOf(
     include: flags.texts('include'),
     wait: !flags.isSet('no-wait'),
   }
+}
+
+/** Returns 3, and says so, unless the voters have applied the last request. */
+export async function reportRequest(invocation: Invocation, { serial, applied }: RolloutResource): Promise<ExitCode> {
+  if (serial <= applied) return 0
+  const { conditions } = await statusOf(invocation)
+  const noQuorum = conditions.find(({ type, status }) => type === 'VotersQuorum' && status === 'false')
+  const withdrawal = 'run `muster rollout abort` through the same node, which ends the whole rollout'
+  return reportOutcome(invocation, { applied: false, noQuorum }, '', withdrawal)
 }
 
 /**
@@ -66,21 +76,23 @@ export class RolloutView {
     if (event.type === 'rollout-progress') this.#show(event.rollout, event.waiting)
   }
 
-  /** Waits for the call, and prints the final state. Returns 1 if the rollout needs attention, or after ^C. */
+  /** Waits for the call, and prints the final state. Returns 1 if the rollout needs attention, and 3 if it goes on after ^C. */
   async finish(call: Promise<RolloutResult>): Promise<ExitCode> {
     const { signal, terminal } = this.#invocation
     try {
       const { outcome, rollout } = await call
-      this.#show(rollout)
-      if (this.#screen === undefined)
+      // The table begins with the same headline.
+      if (this.#screen !== undefined) this.#show(rollout)
+      else
         await printResource(terminal, formatOf(this.#invocation), rollout, (view) =>
           rolloutText(rollout, view),
         )
+      if (outcome === 'started') return await reportRequest(this.#invocation, rollout)
       return outcome === 'failed' ? 1 : 0
     } catch (error) {
       if (!signal.aborted) throw error
       terminal.stderr.write(this.#afterInterrupt)
-      return 1
+      return hasSubmitted(this.#invocation) ? 3 : 1
     }
   }
 

@@ -210,6 +210,7 @@ async function handIn(
   options: AppChangeOptions,
 ): Promise<AppItem> {
   const { socket, signal } = session
+  session.beforeSubmit()
   for (let tries = 1; ; tries++) {
     try {
       return (await callRoute(socket, 'POST /v1/apps', body, { signal })).items[0]!

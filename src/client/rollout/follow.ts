@@ -4,13 +4,10 @@ import { hasTarget, restartOf } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import { busyNodeMs, silenceText, targetText } from '../../core/status/rollout-machine.ts'
 import { hasCode, MusterError } from '../../errors/index.ts'
-import type { Session } from '../session.ts'
+import { appliedWithinMs, type Session } from '../session.ts'
 import type { RolloutResult, WaitOptions } from '../types.ts'
 import { pollPauseMs } from '../poll-pause.ts'
 import { belowLevel } from '../site-level.ts'
-
-/** How long to wait for the plan that applies a request. */
-const appliedWithinMs = 10_000
 
 /** How often the agent is polled while it responds, and while it does not. */
 const [pollIntervalMs, retryIntervalMs] = [500, 2_000]

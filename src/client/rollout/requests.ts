@@ -4,12 +4,13 @@ import type { NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { Release, RolloutSettings } from '../../core/model/rollout.ts'
 import { hasTarget, restartOf, rolloutOf, rolloutSettingsOf } from '../../core/model/rollout.ts'
+import { sameData } from '../../core/model/same-data.ts'
 import type { RolloutProgress } from '../../core/status/rollout-machine.ts'
 import { hasCode, MusterError, usage } from '../../errors/index.ts'
 import { didYouMean } from '../input.ts'
 import type { KeyFile } from '../operator.ts'
 import { signedSettings } from '../operator.ts'
-import { requireOperator, type Session } from '../session.ts'
+import { conflict, requireOperator, type Session } from '../session.ts'
 import type { ResumeOptions, StrategyOptions } from '../types.ts'
 import { awaitApplied, readRollout, refuseReplaced, type SubmittedRollout } from './follow.ts'
 import { isImageSet } from '../../system/image-set-id.ts'
@@ -56,7 +57,18 @@ async function changeRollout(
   const key = await session.key()
   const current = await readClusterRollout(session)
   if (!hasTarget(current) && current.channel === undefined) throw new MusterError('ERR_ROLLOUT_NONE')
-  return awaitApplied(session, await submitRollout(session, key, current, change(current)))
+  const wanted = change(current)
+  const submitted = await submitRollout(session, key, current, wanted)
+  const after = await awaitApplied(session, submitted)
+  // Of two requests with one serial, the voters apply one.
+  const isLost =
+    after.serial === submitted.serial &&
+    after.applied === submitted.serial &&
+    (['isPaused', 'pace', 'without'] as const).some(
+      (name) => name in wanted && !sameData(rolloutSettingsOf(after)[name], rolloutSettingsOf({ ...after, ...wanted })[name]),
+    )
+  if (isLost) throw conflict()
+  return after
 }
 
 /** Reads the rollout of a cluster that can accept a request. Throws ERR_NO_OPERATOR, ERR_NOT_READY, ERR_SITE_LEVEL. */

@@ -6,6 +6,7 @@ import { levelOf } from './level.ts'
 import type { ClusterPlan, PlanBody } from './plan.ts'
 import { rolloutOf, rolloutSettingsOf } from './rollout.ts'
 import type { AccessStatement, RolloutStatement, SpecStatement, Statement } from './statement.ts'
+import { awaitsPlan } from './statement.ts'
 import { reinstates, trustOf } from './trust.ts'
 
 // The operator controls three groups of settings: the spec, access, and the rollout. Each has a serial, and a signed
@@ -44,13 +45,15 @@ export function valuesOf(settings: Settings): object {
   return { ...rolloutSettingsOf(settings), without: sortedIds(settings.without) }
 }
 
-/** Whether a statement is a request that was signed for other settings than those of this plan, or would undo a revocation. */
+/** Whether a statement is a request that was signed for other settings or bans than those of this plan, or would undo a revocation. */
 export function isStale(
   statement: Statement,
   { header, body }: ClusterPlan,
   crypto: Pick<Crypto, 'digest'>,
 ): boolean {
   if (statement.kind === 'access' && levelOf(header) > 3 && reinstates(trustOf(body), statement)) return true
+  if (statement.kind === 'ban')
+    return awaitsPlan(statement, header.epoch) && statement.after !== accessOf(body).banned.length
   if (!isSettingsRequest(statement) || statement.bases === undefined) return false
   return !statement.bases.includes(settingsDigest(settingsIn(body, statement.kind), crypto))
 }

@@ -135,13 +135,18 @@ export interface AccessStatement extends SettingsRequestBase, AccessSettings {
   readonly revokes?: Revoked
 }
 
-/** A signed request to ban these nodes immediately and permanently. From level 2 on. */
+/** A signed request to ban these nodes permanently. From level 2 on. */
 export interface BanStatement extends StatementBase {
   readonly kind: 'ban'
   /** Sorted. */
   readonly subjects: readonly NodeId[]
   /** Where each of them was, for nodes that never had its record. From level 3 on. */
   readonly addresses?: Readonly<Record<NodeId, readonly string[]>>
+  /**
+   * For a ban that could cost a quorum: how many nodes were banned before. It takes effect only with a plan, and is void
+   * once another ban has come first. Left out: every node acts on it immediately. From level 6 on.
+   */
+  readonly after?: number
 }
 
 /** A signed request to admit this machine. It serves as the machine's `JoinTicket`. From level 2 on. */
@@ -249,6 +254,7 @@ export interface SignedStatement {
 
 /** The lowest level at which nodes can read a statement. */
 export function levelOfStatement(statement: Statement): number {
+  if (statement.kind === 'ban' && statement.after !== undefined) return 6
   if ('attached' in statement || 'revokes' in statement || 'hangs' in statement) return 4
   if (statement.kind === 'rollout') return Math.max(levelOfRollout(statement), 'bases' in statement ? 3 : 2)
   if ('parentHash' in statement || statement.kind === 'release') return 3
@@ -262,6 +268,11 @@ export function isOfEpoch(
   epoch: number,
 ): boolean {
   return statement.epoch === epoch || statement.kind === 'ban'
+}
+
+/** Whether this is a ban that only a plan puts into force. One from another epoch was in force there. */
+export function awaitsPlan(statement: Statement, epoch: number | undefined): boolean {
+  return statement.kind === 'ban' && statement.after !== undefined && statement.epoch === epoch
 }
 
 /** What the operator is told of a request that lost against another one with the same serial. */

@@ -172,7 +172,7 @@ const attachable = {
   ),
   ban: structWith(
     { kind: oneOf('ban'), ...base, subjects: list(id, limits.bannedAtOnceMax) },
-    { addresses: dictionary(list(text(64), limits.endpointsMax), limits.bannedAtOnceMax) },
+    { addresses: dictionary(list(text(64), limits.endpointsMax), limits.bannedAtOnceMax), after: count },
   ),
 }
 const attached = list(

@@ -13,6 +13,7 @@ import { assignmentOf } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
 import { TokenBuckets } from '../model/token-bucket.ts'
 import type { SignedStatement, Statement } from '../model/statement.ts'
+import { awaitsPlan } from '../model/statement.ts'
 import { admitNewcomers, genuineTicketOf } from '../planner/access.ts'
 import type { TicketFault } from '../planner/notes.ts'
 import type { AdmissionView, PendingNode } from '../status/types.ts'
@@ -310,7 +311,7 @@ export class AdmissionControl {
     const plan = this.#plan
     const now = this.#banned.of(0, [plan, statements], () => {
       const requested = statements.flatMap(({ statement }) =>
-        statement.kind === 'ban' ? statement.subjects : [],
+        statement.kind === 'ban' && !awaitsPlan(statement, plan?.header.epoch) ? statement.subjects : [],
       )
       const all = sortedIds([...(plan === undefined ? [] : accessOf(plan.body).banned), ...requested])
       return sameData(all, before) ? before : all

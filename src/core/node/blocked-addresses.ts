@@ -89,7 +89,7 @@ export class BlockedAddresses {
     for (const id of banned) add(id, hostsOf(members.get(id)))
     for (const { statement } of [...(body.provenance?.requests ?? []), ...statements])
       if (statement.kind === 'ban')
-        for (const id of statement.subjects) add(id, statement.addresses?.[id] ?? [])
+        for (const id of statement.subjects) if (banned.includes(id)) add(id, statement.addresses?.[id] ?? [])
     // Only a running node of the cluster frees an address: any record can claim one.
     for (const member of view.members) {
       const { nodeId } = member.record

@@ -71,7 +71,7 @@ export class PeerGate {
   #isFenced(from: NodeId, message: Message): boolean {
     const isBound =
       message.kind === 'statement'
-        ? !['ban', 'admit'].includes(message.signed.statement.kind)
+        ? !['ban', 'admit'].includes(message.signed.statement.kind) || 'after' in message.signed.statement
         : epochMessages.has(message.kind)
     const header = isBound ? this.#parts.history.plan?.header : undefined
     return header !== undefined && isOnOtherHistory(this.#parts.membership.member(from)?.record, header)

@@ -281,7 +281,7 @@ function keyOf({ statement, signer }: SignedStatement): string {
     case 'admit':
       return `${statement.kind} ${statement.subject} ${signer}`
     case 'ban':
-      return `${statement.kind} ${statement.subjects.join()} ${signer}`
+      return `${statement.kind} ${statement.subjects.join()} ${signer}${statement.after === undefined ? '' : ` ${statement.after}`}`
     case 'members':
     case 'lost':
     case 'cannot-join':

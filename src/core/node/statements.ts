@@ -12,7 +12,7 @@ import { assignmentOf } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
 import { isSettingsRequest, isStale } from '../model/settings.ts'
 import type { InitialisedStatement, SignedStatement, Statement } from '../model/statement.ts'
-import { levelOfStatement } from '../model/statement.ts'
+import { awaitsPlan, levelOfStatement } from '../model/statement.ts'
 import { serversOf } from '../planner/evidence.ts'
 import { Memo } from '../model/memo.ts'
 import { Selector } from '../model/selector.ts'
@@ -348,6 +348,7 @@ export class Statements {
     this.#book.prune(
       (one) => one.kind === 'admit' || (one.kind === 'ban' && one.clusterId === header.clusterId),
     )
+    this.#book.prune((one) => !awaitsPlan(one, before.header.epoch))
     // The bans of a dropped epoch become requests again.
     for (const signed of before.body.provenance?.requests ?? [])
       if (signed.statement.kind === 'ban' && isPending(signed.statement, plan))
@@ -365,6 +366,7 @@ export class Statements {
       (statement, signer) =>
         !isSettingsRequest(statement) || (operators.includes(signer) && !this.#isStale(statement)),
     )
+    this.#book.prune((statement) => statement.kind !== 'ban' || !this.#isStale(statement))
     // No plan can apply a ban or a removal by a key that is gone, and no other node would take it.
     this.#book.prune(
       ({ kind }, signer) => (kind !== 'ban' && kind !== 'remove') || operators.includes(signer),

@@ -43,24 +43,21 @@ export function changedAccess(before: Access, change: AccessChange): Access {
 }
 
 /**
- * Access requests that no plan has applied yet. A proposer applies a new secret only if it has that secret: a plan that
+ * The access request that no plan has applied yet. A proposer applies a new secret only if it has that secret: a plan that
  * names a secret which no node has would lock new nodes out.
  */
 export function pendingAccess(
   parent: ClusterPlan,
   statements: readonly SignedStatement[],
   secrets: readonly Hash[],
-): Pick<AccessChange, 'request'> & { readonly bans: readonly SignedOf<'ban'>[] } {
-  const { operators, serial, secret, banned } = accessOf(parent.body)
+): AccessChange['request'] {
+  const { operators, serial, secret } = accessOf(parent.body)
   const isByOperator = ({ signer }: SignedStatement): boolean => operators.includes(signer)
   const [request] = statementsOf(statements, 'access', parent.header)
     .filter((signed) => isByOperator(signed) && signed.statement.serial > serial)
     .filter(({ statement }) => statement.secret === secret || secrets.includes(statement.secret))
     .toSorted((a, b) => b.statement.serial - a.statement.serial)
-  const bans = statementsOf(statements, 'ban', parent.header).filter(
-    (signed) => isByOperator(signed) && signed.statement.subjects.some((id) => !banned.includes(id)),
-  )
-  return { request, bans }
+  return request
 }
 
 /** Machines that may join, and those that may not. */

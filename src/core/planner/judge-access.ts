@@ -5,6 +5,7 @@ import { sortedIds } from '../model/ids.ts'
 import { levelOf } from '../model/level.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { sameData } from '../model/same-data.ts'
+import { awaitsPlan } from '../model/statement.ts'
 import { changedAccess, isNewEnough } from './access.ts'
 import { statementsOf } from './evidence.ts'
 import type { Violation } from './judge-rule.ts'
@@ -47,6 +48,9 @@ function judgeRequests(before: Access, after: Access, { header, body }: ClusterP
   const [request] = requests
   if (requests.length > 1)
     return violation('AccessOrders', 'the plan applies more than one admission request')
+  const bans = statementsOf(body.evidence, 'ban', header)
+  if (bans.length > 1 && bans.some(({ statement }) => awaitsPlan(statement, header.epoch)))
+    return violation('AccessOrders', 'the plan applies a ban that could cost a quorum together with another')
   if (request === undefined) return undefined
   const { serial, admission, operators } = request.statement
   if (serial <= before.serial) return violation('SerialUsed', 'the admission request is outdated')

@@ -107,8 +107,9 @@ function takeSpecRequest(context: PlanningContext, draft: Draft): Draft {
 
 /** Applies pending access requests and bans. */
 function takeAccess(context: PlanningContext, draft: Draft): Draft {
-  const { request, bans } = pendingAccess(context.plan, context.statements, context.secrets)
-  if (request === undefined && bans.length === 0) return draft
+  const request = pendingAccess(context.plan, context.statements, context.secrets)
+  const { bans, waits } = context.pendingBans
+  if (request === undefined && bans.length === 0) return { ...draft, waits: [...draft.waits, ...waits] }
   const access = changedAccess(draft.access, { request, bans })
   const banned = access.banned.filter((id) => !draft.access.banned.includes(id))
   return {

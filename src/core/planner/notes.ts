@@ -79,5 +79,6 @@ export type Wait =
   | { readonly code: 'no-etcd-quorum'; readonly have: number; readonly servers: number }
   | { readonly code: 'strange-members'; readonly members: readonly EtcdMember[] }
   | { readonly code: 'no-successor' | 'servers-halted' | 'leavers-stay'; readonly names: readonly string[] }
+  | { readonly code: 'ban-unsafe'; readonly nodes: readonly NodeId[] }
   | { readonly code: 'config-first'; readonly names: readonly string[] }
   | { readonly code: 'few-servers'; readonly have: number; readonly need: number }

@@ -4,7 +4,7 @@ import { historyOf } from '../model/epoch.ts'
 import { announced } from '../model/level.ts'
 import { isWitness, membersById } from '../model/member.ts'
 import type { ClusterPlan } from '../model/plan.ts'
-import { pendingAccess } from './access.ts'
+import { pendingBans } from './bans.ts'
 import type { NextInput } from './context.ts'
 import { hasHalted, isPresent, isReady, isStable } from './context.ts'
 import type { DeathProof, Loss } from './evidence.ts'
@@ -20,6 +20,7 @@ export interface PlanningContext extends NextInput {
   readonly plan: ClusterPlan
   readonly deaths: ReadonlyMap<NodeId, DeathProof>
   readonly losses: ReadonlyMap<NodeId, Loss>
+  readonly pendingBans: ReturnType<typeof pendingBans>
   /** Banned nodes, including those that this plan bans. */
   readonly banned: ReadonlySet<NodeId>
   readonly present: (id: NodeId) => boolean
@@ -50,8 +51,8 @@ export function prepare(input: NextInput): PlanningContext {
   const members = membersById(input.view)
   const { clusterId } = plan.header
   const { promoteAfterMs } = plan.body.spec.timers
-  const { bans } = pendingAccess(plan, input.statements, input.secrets)
-  const requested = bans.flatMap(({ statement }) => statement.subjects)
+  const pending = pendingBans(plan, input.statements, input.view.members)
+  const requested = pending.bans.flatMap(({ statement }) => statement.subjects)
   const banned = new Set([...accessOf(plan.body).banned, ...requested])
   // A later incarnation refutes the proof of a death, and so does the fact that we hear the node.
   const attested = new Map(
@@ -80,6 +81,7 @@ export function prepare(input: NextInput): PlanningContext {
     plan,
     deaths: withBanned(attested, [...banned]),
     banned,
+    pendingBans: pending,
     // A node that has its data back no longer says that it has halted.
     losses: new Map(
       [...lossesUnder(input.statements, plan.header)].filter(([id]) => hasHalted(members.get(id))),

@@ -200,6 +200,8 @@ export function waitSentence(wait: Wait): string {
     }
     case 'no-successor':
       return `${wait.names.join(', ')} is unreachable, and no healthy node can replace it.`
+    case 'ban-unsafe':
+      return `The ban of ${wait.nodes.map(shortId).join(', ')} would cost a quorum, and waits until the other servers are back. \`muster node ban --force\` bans anyway.`
     case 'config-first':
       return `${wait.names.join(', ')} must reboot into the site's current configuration before becoming a server. See \`muster rollout status\`; \`muster rollout resume --without NODE\` continues without a dead node.`
     case 'servers-halted':
