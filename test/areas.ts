@@ -102,7 +102,11 @@ export const areas: Readonly<Record<string, Area>> = {
     parts: ['mutants', 'sim-*', 'all-cases'],
   },
   state: {
-    paths: ['src/adapters/store/**', 'src/agent/{agent,create-node,event-loop}.ts', 'src/system/files.ts'],
+    paths: [
+      'src/adapters/store/**',
+      'src/agent/{agent,bootstrap-right,create-node,event-loop}.ts',
+      'src/system/files.ts',
+    ],
     parts: ['lab-crash-points', 'sim-crashes', 'sim-disks'],
   },
   k3s: {

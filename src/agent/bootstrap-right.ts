@@ -14,9 +14,6 @@ import { bootstrapOf, missingForBootstrap } from './token-config.ts'
 
 type Settings = Uses<'root' | 'config' | 'token'>
 
-/** Time for the response, before the agent starts again with the right. */
-const restartAfterMs = 200
-
 /** How long this machine waits before it votes on a first plan. */
 export async function bootstrapDelayOf(settings: Settings, nowMs: number): Promise<number> {
   const { config, token } = settings
@@ -31,7 +28,7 @@ export async function bootstrapDelayOf(settings: Settings, nowMs: number): Promi
 }
 
 export function bootstrapFeature(context: Context): Serving<'bootstrap'> {
-  const { config, token, view, glance, restart, time, signal } = context
+  const { config, token, view, glance, restart } = context
   const mark = new JsonCache<boolean>(markOf(context))
   const isMember = (): boolean => glance().chain.newest !== undefined
   const present = (): BootstrapResource => {
@@ -45,17 +42,25 @@ export function bootstrapFeature(context: Context): Serving<'bootstrap'> {
   }
   return {
     controllers: [
-      { name: 'bootstrap', everyMs: 1_000, reconcile: async () => (isMember() ? mark.save(false) : undefined) },
+      {
+        name: 'bootstrap',
+        everyMs: 1_000,
+        reconcile: async () => {
+          if (!isMember()) return undefined
+          await mark.save(false)
+          return (await mark.load()) === false ? 'done' : { afterMs: 60_000 }
+        },
+      },
     ],
     routes: {
       'GET /v1/bootstrap': present,
-      'POST /v1/bootstrap': async () => {
+      'POST /v1/bootstrap': async (_, response) => {
         const before = present()
         if (before.state !== 'only-joins') return before
         if (missingForBootstrap(config, token).length > 0)
           throw usage('a new site needs `muster.bootstrap`, and `muster.voucher` or `muster.admission`')
         await writeDurably(markOf(context), 'true', 0o600)
-        void time.sleep(restartAfterMs, signal).then(() => restart())
+        response.once('close', () => restart())
         return { ...before, state: 'allowed' }
       },
     },

@@ -62,7 +62,8 @@ async function withBootstrapLimit(text: string, { stderr }: Terminal): Promise<s
   const missing = missingForBootstrap(config, tokenOf(config.token))
   for (const key of missing)
     stderr.write(`Without ${keys[key]}, these machines only join, and never bootstrap a cluster.\n`)
-  const isUnlimited = missing.length === 0 && config.bootstrapUntil === undefined && mayBootstrap(config, Date.now())
+  const isUnlimited =
+    missing.length === 0 && config.bootstrapUntil === undefined && mayBootstrap(config, Date.now())
   return isUnlimited ? forFirstMachines(text, Date.now()) : text
 }
 

@@ -40,7 +40,7 @@ export function operatorKeyPath({ flags }: Invocation): string {
 /**
  * With `--host`, prints what a request takes from the remote node. At a terminal, asks before a request that could grant
  * something: an admission, or settings. Without `--host` there is nothing to protect, since root on the node can read the key.
- * A request that discards data is always shown, and needs an answer or `--yes`.
+ * A request that discards data is always shown, and needs an answer or `--yes`. The rekey of a revocation discards none.
  */
 export async function confirmSigning(
   invocation: Invocation,
@@ -55,7 +55,10 @@ export async function confirmSigning(
   const name = await nameOfSite().catch(() => '')
   const { printable } = await import('../client/review.ts')
   stderr.write(name === '' ? text : `Site:        ${printable(name)}\n${text}`)
-  if (discards && flags.isSet('yes')) return true
+  const isRevocation = action === 'rekey' && invocation.command.flags?.['keep-keys'] !== undefined
+  if (discards && (flags.isSet('yes') || (isRevocation && stdin.isTTY !== true))) return true
+  // Only a person can tell whether the settings that an unbound request repeats are the site's.
+  if (action === 'settings' && stdin.isTTY !== true) return false
   if (discards && stdin.isTTY !== true)
     throw usage('cannot ask for confirmation without a terminal: pass --yes')
   if (stdin.isTTY !== true || (action !== 'admit' && action !== 'settings' && !discards)) return true

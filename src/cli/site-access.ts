@@ -71,6 +71,7 @@ async function createSocket(
     folder,
     node,
     avoided: invocation.command.distrustsNodes ? invocation.words : [],
+    needsKnownNode: invocation.command.flags?.['passphrase-file'] !== undefined,
     takesOtherCluster: invocation.command.replacesCluster === true,
     print: (line) => void invocation.terminal.stderr.write(`${line}\n`),
     key: async () => (await readOperatorKey(path)).open(() => sharedPassphraseOf(invocation, path)),

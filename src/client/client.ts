@@ -244,7 +244,7 @@ export class MusterClient {
     return this.#session(options).call('GET /v1/access')
   }
 
-  /** Admits pending nodes by fingerprint or id. Hostnames need `confirm`. */
+  /** Admits pending nodes by fingerprint or id. Hostnames need `confirm`. Throws ERR_PENDING for one that is not connected. */
   async admit(nodes: readonly string[], options?: RequestOptions): Promise<readonly NamedNode[]> {
     const { admit } = await import('./access.ts')
     return admit(this.#session(options), nodes)
@@ -330,10 +330,10 @@ export class MusterClient {
     await this.#session(options).call('POST /v1/drain', { cancel: true, drainMs: 0 })
   }
 
-  /** Requests the removal of a dead node. A name needs `confirm`; an id does not. */
-  async remove(node: string, options?: RequestOptions): Promise<RemoveResult> {
+  /** Removes a dead node, and waits for that if `timeoutMs` is given. A name needs `confirm`; an id does not. */
+  async remove(node: string, options: WaitOptions = {}): Promise<RemoveResult> {
     const { remove } = await import('./nodes.ts')
-    return remove(this.#session(options), node)
+    return remove(this.#session(options), node, options)
   }
 
   /** Releases the node from quarantine, which needs `confirm`. Returns the agent's message. */
@@ -623,6 +623,12 @@ export class MusterClient {
   async recover(options: RecoverOptions = {}): Promise<RecoveryResult> {
     const { recover } = await import('./recovery/epoch.ts')
     return recover(this.#session(options), options)
+  }
+
+  /** Replaces the keys of Kubernetes after `ban`, or after `removeOperatorKey` and `rotateToken`. All pods restart. */
+  async replaceExposedKeys(options: WaitOptions = {}): Promise<boolean> {
+    const { replaceExposedKeys } = await import('./recovery/epoch.ts')
+    return replaceExposedKeys(this.#session(options), options)
   }
 
   /** Replaces k3s' CAs, passwords and keys, and the network token, which it returns. */

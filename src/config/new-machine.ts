@@ -107,7 +107,10 @@ export function withoutJoinDelay(text: string): string {
   const changed = documents.filter((document) => {
     const bootstrap = document.getIn(['muster', 'bootstrap'])
     if (!isMap(bootstrap)) return false
-    const removed = [delays.includes(bootstrap.get('delay')) && bootstrap.delete('delay'), bootstrap.delete('until')]
+    const removed = [
+      delays.includes(bootstrap.get('delay')) && bootstrap.delete('delay'),
+      bootstrap.delete('until'),
+    ]
     if (removed.includes(true) && bootstrap.items.length === 0) document.deleteIn(['muster', 'bootstrap'])
     return removed.includes(true)
   })

@@ -1,6 +1,6 @@
 import { describeErrno } from './errno.ts'
 
-/** Exit codes of the command line: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid configuration. */
+/** Exit codes of the command line: 0 ok, 1 failed, 2 usage, 3 pending, not ready or timed out, 4 invalid configuration. */
 export type ExitCode = 0 | 1 | 2 | 3 | 4
 
 interface CatalogueEntry {
@@ -52,6 +52,11 @@ const catalogue = {
     message: 'The request was refused: {detail}.',
     hint: '`muster why` explains the state of this node, and `muster spec show` prints the cluster settings.',
     exitCode: 1,
+  },
+  ERR_PENDING: {
+    message: '{detail}.',
+    hint: '{remedy}',
+    exitCode: 3,
   },
   ERR_CONFIG_INVALID: {
     message: 'The configuration has {count} error(s).',
@@ -177,7 +182,7 @@ const catalogue = {
   },
   ERR_SITE_CLONE: {
     message: 'This copy of the site folder needs an operator key to open its secrets, and {path} is none.',
-    hint: 'Run `muster site accept --operator-key FILE`. If Git has deleted your key, it is in ~/.config/muster/keys.',
+    hint: 'Run `muster site accept --operator-key FILE`. If Git has deleted your key, it is in ~/.config/muster/keys. If none of your keys opens them, work without the folder: `MUSTER_SITE= muster config site --host admin@ADDRESS` prints the file for a new one.',
     exitCode: 2,
   },
   ERR_SITE_CONFLICT: {
@@ -198,6 +203,12 @@ const catalogue = {
   ERR_SITE_CLUSTER: {
     message: 'This is the folder of the site {name}, but {detail}.',
     hint: 'If the site was reinstalled, run `muster site forget-cluster`. If two clusters share its token, `muster heal` folds the other one in. `MUSTER_SITE=` ignores the folder.',
+    exitCode: 1,
+  },
+  ERR_SITE_STRANGER: {
+    message:
+      'No node that this folder knows of {name} responds, but only {node}, which is not sent any secret.',
+    hint: 'Switch on one of the nodes that were in the cluster before. If that machine is yours, pass `--host admin@ADDRESS`. If all others are gone for good, run `muster site forget-cluster`.',
     exitCode: 1,
   },
   ERR_SITE_CHANGED: {

@@ -15,6 +15,7 @@ import { openMedia } from '../../src/os/image/media.ts'
 import { commandLineIn } from '../../src/os/model/uki.ts'
 import { smallBase } from '../support/small-base.ts'
 import { muster } from './fake-agent.ts'
+import { withoutJoinDelay } from '../../src/config/index.ts'
 
 let [directory, site] = ['', '']
 beforeEach(() => {
@@ -99,7 +100,7 @@ it('the folder builds an ISO with its kernel arguments, and other arguments need
     (await muster(words, { MUSTER_SITE: site })).stderr
   const iso = join(site, 'out/muster.iso')
   expect(await run('iso', '--kernel-arguments', 'quiet')).toContain('version 1.0.0,')
-  expect(String(openMedia(iso).read('config.yaml'))).toContain(read('site.yaml'))
+  expect(withoutJoinDelay(String(openMedia(iso).read('config.yaml')))).toContain(read('site.yaml'))
   expect(commandLineIn(openMedia(iso).read('installed.efi'))).toContain(' mitigations=off quiet ')
   writeFileSync(join(site, 'site.yaml'), read('site.yaml').replace('=off', '=auto'))
   expect(await run('image', 'inject', iso, '--out', join(directory, 'other.iso'))).toContain(

@@ -218,7 +218,6 @@ describe('start --without', () => {
   })
 
   it.each([
-    [['start'], 'name the missing nodes'],
     [['start', '--without', 'h5', '--operator-key', 'k'], 'unknown node h5'],
     [['start', '--without', 'h4'], '--operator-key FILE'],
   ])('%j orders nothing', async (words, message) => {

@@ -148,7 +148,7 @@ describe('a site whose operator lets machines in', () => {
     expect((await lab.exec(host, ['muster', 'key', 'new', second])).code).toBe(0)
     await order(lab, host, ['operator', 'add', second])
     await order(lab, host, ['spec', 'set', 'timers.promote_after=7s'], second)
-    await order(lab, host, ['operator', 'remove', operatorKeyOf(lab.state)], second)
+    await order(lab, host, ['operator', 'remove', operatorKeyOf(lab.state), '--keep-keys'], second)
     const late = [
       'muster',
       'spec',
@@ -168,7 +168,12 @@ describe('a site whose operator lets machines in', () => {
     const [on = ''] = rest
     // Each of them has a link, the overlay, and the API at four addresses; servers are in etcd.
     expect((await tiesOf(lab, said, out)).length).toBeGreaterThan(6 * out.length)
-    await order(lab, on, ['node', 'ban', ...out.map((host) => said.get(host)!.assignment!.name)])
+    await order(lab, on, [
+      'node',
+      'ban',
+      '--keep-keys',
+      ...out.map((host) => said.get(host)!.assignment!.name),
+    ])
     let ties: readonly string[] = []
     await eventually(
       lab,

@@ -129,7 +129,7 @@ scenario('the holder leaves, and is reset', async () => {
 
 scenario('the holder is banned', async () => {
   await moveToWorker()
-  await muster(`node ban ${await owner.on('h2', 'uname -n')}`)
+  await muster(`node ban --keep-keys ${await owner.on('h2', 'uname -n')}`)
   await servesFrom('h1')
   await expect.poll(keepalivedOfWorker, patience).toBe('inactive')
 })

@@ -1,7 +1,7 @@
 import type { Admission } from '../../../src/core/model/access.ts'
 import { hex } from '../../../src/core/model/bytes.ts'
 import { tokenIn } from '../../../src/os/site-config/later-token.ts'
-import { demand, fresh, minus, plus } from '../beliefs.ts'
+import { type Change, demand, fresh, minus, plus } from '../beliefs.ts'
 import type { Command, Owner } from '../owner.ts'
 import { sleep } from '../sandbox/time.ts'
 import type { Mishaps } from '../sequence.ts'
@@ -16,18 +16,28 @@ async function settingAdmission(owner: Owner, admission: Admission): Promise<Com
   return { line: `admission ${admission} --operator-key ${key}`, on, change: { admission } }
 }
 
+/** A revocation ends all that its party has held: its own key, then the token, then k3s' keys. */
+async function revoking(owner: Owner, command: Command, mishaps: Mishaps): Promise<boolean> {
+  const rotated: Change = { ...command.change, token: fresh }
+  const { authority } = owner.beliefs
+  const whole: Command = owner.choose('keepsKeys', [false, true])
+    ? { line: `${command.line} --keep-keys`, change: rotated, firstHalf: command.change }
+    : {
+        line: command.line,
+        change: { ...rotated, authority: fresh, history: fresh },
+        firstHalf: [rotated, command.change],
+      }
+  const isDone = await owner.run({ ...command, ...whole }, mishaps)
+  owner.hasRekeyed ||= owner.beliefs.authority !== authority
+  return isDone
+}
+
 async function ban(owner: Owner, mishaps: Mishaps): Promise<void> {
   const node = await dispensable(owner)
   const { banned, members } = owner.beliefs
   const change = { banned: plus(banned, node.id), members: minus(members, node.id) }
-  const line = `node ban ${node.id} ${owner.signed}`
-  const command = {
-    line,
-    on: otherThan(owner, node),
-    change: { ...change, token: fresh },
-    firstHalf: change,
-  } as const
-  if (await owner.run(command, mishaps)) switchOff(owner, node)
+  const command = { line: `node ban ${node.id} ${owner.signed}`, on: otherThan(owner, node), change }
+  if (await revoking(owner, command, mishaps)) switchOff(owner, node)
 }
 
 /** Boots a new machine. If it is not let in, it must not bootstrap a cluster either. */
@@ -59,10 +69,8 @@ export const access = {
     if (owner.beliefs.keys.length === 1) await owner.run(await addingKey(owner))
     const removed = owner.choose('key', owner.beliefs.keys)
     const keys = minus(owner.beliefs.keys, removed)
-    await owner.attempt({
-      line: `operator remove ${removed} --operator-key ${owner.pick(keys)}`,
-      change: { keys },
-    })
+    const line = `operator remove ${removed} --operator-key ${owner.pick(keys)}`
+    await revoking(owner, { line, change: { keys } }, owner.step)
   },
 
   'token rotate': (owner: Owner) =>

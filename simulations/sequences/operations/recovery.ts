@@ -70,8 +70,9 @@ async function revoke(
     case 'nothing':
       return {}
     case 'key':
-      await owner.must(`operator remove ${keys[0]} --operator-key ${keys.at(-1)}`, on)
-      return { keys: keys.slice(1) }
+      await owner.must(`operator remove ${keys[0]} --keep-keys --operator-key ${keys.at(-1)}`, on)
+      owner.revoked.add(token)
+      return { keys: keys.slice(1), token: fresh }
     case 'token':
       await owner.must(`token rotate ${owner.signed}`, on)
       owner.revoked.add(token)

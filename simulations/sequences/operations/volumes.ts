@@ -466,7 +466,7 @@ export const volumeFaults = {
     const known = await repository()
     for (const to of [thief, home]) await owner.must(moving(owner, to), await shopRuns(owner))
     const change = { banned: [thief.id], members: minus(owner.beliefs.members, thief.id) }
-    await owner.run({ line: `node ban ${thief.id} ${owner.signed}`, on: home, change })
+    await owner.run({ line: `node ban ${thief.id} --keep-keys ${owner.signed}`, on: home, change })
     switchOff(owner, thief)
     demand((await repository()) !== known, 'backed up', 'a banned node can read a later backup')
     demand(

@@ -1,11 +1,14 @@
 import type { MusterClient } from '../../client/client.ts'
 import type { ChangeResult } from '../../client/types.ts'
+import { afterKeyRemoval, banNodes, keepKeysFlag, reportRotation } from '../revocation.ts'
 import type { Admission } from '../../core/model/access.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import { readSavedText } from '../../system/saved-text.ts'
-import { clientOf, noQuorumText, optionsOf } from '../agent-access.ts'
+import { clientOf, optionsOf } from '../agent-access.ts'
 import { spanMs, usage, wholeNumber } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
+import { reportOutcome } from '../outcome.ts'
 import { formatOf, printResource } from '../render.ts'
 import { reportExposure } from '../report-exposure.ts'
 import { accessText } from './access-text.ts'
@@ -58,19 +61,18 @@ pending nodes. Check the fingerprint: anyone who has the token can choose any ho
     distrustsNodes: true,
     summary: 'Ban nodes immediately and permanently, for example stolen ones',
     description: `Every other node cuts them off as soon as it learns of the ban: peer connections, overlay, Kubernetes API and etcd.
-Their identities can never rejoin. The command then rotates the token that they hold, and prints the new one.
-Earlier install media stop working. For a server, use \`muster rekey\`; for a dead machine, \`muster node remove\`.`,
+Without --force, the voters must first agree that the cluster keeps its quorum.
+Their identities can never rejoin. The command then rotates the token, and prints the new one: earlier install media
+stop working. Last, it replaces the keys of Kubernetes as \`muster rekey\` does, so all pods restart. A terminal is asked
+first. If it is interrupted, run it again. For a dead machine, use \`muster node remove\`.`,
     positionals: [{ name: 'NODE', rest: true }],
-    flags: { force: { type: 'boolean', summary: 'ban even if the cluster loses quorum' }, ...requestFlags },
-    examples: ['muster node ban edge-3'],
-    run: async (invocation) => {
-      const { words, flags, terminal } = invocation
-      const client = await clientOf(invocation)
-      const force = flags.isSet('force')
-      const result = await printingNewToken(invocation, (options) => client.ban(words, { ...options, force }))
-      terminal.stderr.write(`${words.join(', ')}: banned\n`)
-      reportRotation(invocation, result)
+    flags: {
+      force: { type: 'boolean', summary: 'ban even if the cluster loses quorum' },
+      ...keepKeysFlag,
+      ...requestFlags,
     },
+    examples: ['muster node ban edge-3'],
+    run: banNodes,
   },
   {
     path: ['node', 'unblock'],
@@ -84,7 +86,7 @@ banned node, or one of its addresses; \`muster access\` lists them. The node its
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const result = await client.unblock(invocation.words, optionsOf(invocation))
-      report(invocation, result, `${invocation.words.join(', ')}: unblocked`)
+      return reportOutcome(invocation, result, `${invocation.words.join(', ')}: unblocked`)
     },
   },
   {
@@ -99,7 +101,12 @@ banned node, or one of its addresses; \`muster access\` lists them. The node its
     run: async (invocation) => {
       const admission = invocation.words[0] as Admission
       const result = await setAdmission(invocation, admission)
-      report(invocation, result, `admission is ${admission}: ${nextSteps[admission]}`)
+      return reportOutcome(
+        invocation,
+        result,
+        `admission is ${admission}: ${nextSteps[admission]}`,
+        'set the previous policy through the same node',
+      )
     },
   },
   {
@@ -133,7 +140,10 @@ into the configuration and install media of new machines.`,
     examples: ['muster token rotate'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      reportRotation(invocation, await printingNewToken(invocation, (options) => client.rotateToken(options)))
+      return reportRotation(
+        invocation,
+        await printingNewToken(invocation, (options) => client.rotateToken(options)),
+      )
     },
   },
   {
@@ -165,10 +175,11 @@ into the configuration and install media of new machines.`,
     removesKeys: true,
     subject: 'agent',
     summary: 'Revoke an operator key that is lost or compromised',
-    description:
-      'KEY is the prefix that `muster access` shows, or the key file. Sign with a different key, which proves that you still\nhave one.',
+    description: `KEY is the prefix that \`muster access\` shows, or the key file. Sign with a different key, which proves that you still
+have one. The command then rotates the token, prints the new one, and replaces the keys of the site folder. Last, it
+replaces the keys of Kubernetes as \`muster rekey\` does, so all pods restart. A terminal is asked first.`,
     positionals: [{ name: 'KEY' }],
-    flags: requestFlags,
+    flags: { ...keepKeysFlag, ...requestFlags },
     examples: [
       'muster operator remove 3f9c0a7be512',
       'muster operator remove 3f9c0a7be512 --operator-key second.key',
@@ -182,21 +193,6 @@ const nextSteps: Readonly<Record<Admission, string>> = {
   open: 'any machine with the token can join',
   approve: '`muster access` lists pending nodes, and `muster node admit` admits them',
   voucher: '`muster voucher new` creates a voucher for new machines',
-}
-
-function report({ terminal }: Invocation, result: ChangeResult, done: string): void {
-  const pending = 'the request was accepted, and takes effect with the next plan'
-  terminal.stderr.write(`${result.applied ? done : (noQuorumText(result) ?? pending)}\n`)
-}
-
-function reportRotation(invocation: Invocation, result: ChangeResult): void {
-  report(
-    invocation,
-    result,
-    invocation.site?.existing('pending')
-      ? 'The token is rotated.'
-      : 'The old token is no longer valid. Put the new one into the configuration and install media of new machines.\nExisting nodes already have it, whatever their configuration says.',
-  )
 }
 
 /** In a site folder, any operator key may admit the nodes. The folder's token then names that key. */
@@ -217,7 +213,7 @@ async function setAdmission(invocation: Invocation, admission: Admission): Promi
 async function changeOperatorKeys(
   invocation: Invocation,
   method: keyof MusterClient & `${string}OperatorKey`,
-): Promise<void> {
+): Promise<ExitCode | void> {
   const client = await clientOf(invocation)
   const { site, words } = invocation
   const before = site && (await client.access(optionsOf(invocation))).operators
@@ -227,9 +223,10 @@ async function changeOperatorKeys(
   const reader = vault && findOperatorKey(words[0] ?? '', operatorsOf(vault))
   if (site && reader !== undefined && before?.includes(reader) === false) {
     await changeOperators(site, [reader], false)
-    return void invocation.terminal.stderr.write(
+    invocation.terminal.stderr.write(
       "The cluster does not have that key, and now the folder's secrets do not either.\n",
     )
+    return afterKeyRemoval(invocation)
   }
   const result = await client[method](words[0] ?? '', optionsOf(invocation))
   if (site && before) {
@@ -243,7 +240,17 @@ async function changeOperatorKeys(
       )
   }
   const count = result.operators.length
-  report(invocation, result, `the cluster has ${count} operator ${count === 1 ? 'key' : 'keys'}`)
+  const code = reportOutcome(
+    invocation,
+    result,
+    `the cluster has ${count} operator ${count === 1 ? 'key' : 'keys'}`,
+  )
+  if (method === 'addOperatorKey') return code
+  if (code === 0) return afterKeyRemoval(invocation)
+  invocation.terminal.stderr.write(
+    'Then run the command again, which replaces the token and the other keys.\n',
+  )
+  return code
 }
 
 async function newVoucher(invocation: Invocation): Promise<void> {

@@ -110,7 +110,8 @@ class MachineScreen implements Disposable {
       `\nThese machines wait for a cluster, and this folder knows none. If ${site.settings().name} has run before, switch it on instead.\n`,
     )
     await discardInput(terminal.stdin)
-    if (await isAnsweredYes(this.#invocation, 'Bootstrap a new cluster?')) await this.#watch.askAboutBootstrap('POST')
+    if (await isAnsweredYes(this.#invocation, 'Bootstrap a new cluster?'))
+      await this.#watch.askAboutBootstrap('POST')
     this.#redraw.forget()
   }
 

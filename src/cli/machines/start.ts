@@ -13,7 +13,10 @@ export async function allowBootstrap(invocation: Invocation): Promise<void> {
   const watch = isWholeSite ? await machineWatchOf(invocation) : undefined
   if (site === undefined || !hasCluster(site)) await watch?.search(signal)
   if (site !== undefined && hasCluster(site))
-    throw new MusterError('ERR_SITE_CLUSTER', { name: site.settings().name, detail: 'it has a cluster already' })
+    throw new MusterError('ERR_SITE_CLUSTER', {
+      name: site.settings().name,
+      detail: 'it has a cluster already',
+    })
   const answers = watch
     ? await watch.askAboutBootstrap('POST')
     : [await (await clientOf(invocation)).allowBootstrap(optionsOf(invocation))]

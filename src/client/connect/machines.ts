@@ -129,7 +129,9 @@ export class MachineWatch {
     const asked = [...ids].map(async (id) => {
       const endpoints = site.find(id)?.endpoints ?? []
       const session = await client.sessionWith({ id, endpoints }).catch(() => undefined)
-      return session ? [await callThrough(await client.openTunnel(session, 'agent'), `${method} /v1/bootstrap`)] : []
+      return session
+        ? [await callThrough(await client.openTunnel(session, 'agent'), `${method} /v1/bootstrap`)]
+        : []
     })
     return (await Promise.all(asked)).flat()
   }

@@ -7,7 +7,7 @@ import { KeyRefused, openOperatorClient, TokenRefused } from '../../components/c
 import type { OperatorKey } from '../../components/keys.ts'
 import { tokenOf } from '../../components/keys.ts'
 import { readConfig } from '../../config/index.ts'
-import type { NodeId } from '../../core/model/ids.ts'
+import { type NodeId, shortId } from '../../core/model/ids.ts'
 import { splitRelays, uniqueRelays } from '../../core/model/relay.ts'
 import { multiaddrHost } from '../../core/overlay/path.ts'
 import { messageOf, MusterError, usage } from '../../errors/index.ts'
@@ -39,6 +39,8 @@ export interface SiteSocketInit {
   readonly avoided?: readonly string[]
   /** If the folder's cluster is not found, or a node is named, another one with the token will do. */
   readonly takesOtherCluster: boolean
+  /** The command sends secrets or signs. Any holder of the token can claim to be a node, so it takes only known ones. */
+  readonly needsKnownNode: boolean
   readonly print: (line: string) => void
   readonly environment: Environment
 }
@@ -57,6 +59,8 @@ export class SiteSocket implements RemoteSocket {
   readonly #init: SiteSocketInit
   readonly #links = new Map<string, Promise<SiteLink>>()
   readonly #closing = new AbortController()
+  /** The node that has listed the others. */
+  readonly #entries = new Map<SiteLink, NodeId>()
   #key: Promise<OperatorKey> | undefined
   #refusals = 0
   #wantsAny = false
@@ -73,7 +77,7 @@ export class SiteSocket implements RemoteSocket {
   /** Throws ERR_SITE_NOT_FOUND if the site has never responded, and ERR_OPERATOR_KEY. */
   async connect(signal?: AbortSignal): Promise<Duplex> {
     const open = async (): Promise<Duplex> => {
-      const chosen = (this.#chosen ??= this.#choose())
+      const chosen = (this.#chosen ??= this.#chooseKnown())
       try {
         const { site, node } = await chosen
         return asSocket(await site.open('agent', node))
@@ -106,7 +110,7 @@ export class SiteSocket implements RemoteSocket {
 
   /** Tries once to reach a node. Rejects with a `MusterError` if a retry is of no use, and otherwise with what was tried. */
   async refresh(): Promise<SiteLink> {
-    const attempts = (await this.links()).map((link) => link.site.refresh().then(() => link))
+    const attempts = (await this.links()).map((link) => this.#enter(link))
     this.#current = await Promise.any(attempts).catch(async ({ errors }: AggregateError) => {
       const failure: unknown = errors.find((each) => !(each instanceof TokenRefused))
       if (failure === undefined) {
@@ -136,10 +140,39 @@ export class SiteSocket implements RemoteSocket {
         : 'See `muster why`.'
       print(`warning: two clusters have this site's token. ${which}`)
     }
-    if (cluster === undefined || this.#wantsAny || (cluster.isForked && !isKnown)) return this.#current
+    if (
+      cluster === undefined ||
+      this.#wantsAny ||
+      !this.#isKnown(this.#entries.get(this.#current)) ||
+      (cluster.isForked && !isKnown)
+    )
+      return this.#current
     await rememberCluster(folder, cluster.id, print)
     if (known.length > 0) await folder.rememberNodes(known)
     return this.#current
+  }
+
+  /** Lets a known node list the others, if one responds. That is how the folder learns of new nodes and of bans. */
+  async #enter(link: SiteLink): Promise<SiteLink> {
+    const { client, site } = link
+    let entry = await site.refresh()
+    if (site.cluster !== undefined && !this.#isKnown(entry)) {
+      const known = site.nodes.filter(({ nodeId, liveness }) => this.#isKnown(nodeId) && liveness === 'alive')
+      const sessions = known.map(({ nodeId: id, endpoints }) => client.sessionWith({ id, endpoints }))
+      const session = await Promise.any(sessions).catch(() => undefined)
+      if (session !== undefined) {
+        site.enterAt(session)
+        entry = await site.refresh()
+      }
+    }
+    this.#entries.set(link, entry)
+    return link
+  }
+
+  /** Only the first contact rests on the token. */
+  #isKnown(id: NodeId | undefined): boolean {
+    const known = this.#init.folder.nodes().flatMap(({ nodeId }) => nodeId ?? [])
+    return known.length === 0 || known.includes(id ?? '')
   }
 
   /** Throws ERR_SITE_CLUSTER if only another cluster has responded. */
@@ -202,6 +235,14 @@ export class SiteSocket implements RemoteSocket {
       }
       await sleep(retryPauseMs, undefined, { signal: this.#closing.signal })
     }
+  }
+
+  /** Throws ERR_SITE_STRANGER. */
+  async #chooseKnown(): Promise<{ readonly site: RemoteSite; readonly node: NodeId }> {
+    const { needsKnownNode, takesOtherCluster } = this.#init
+    const chosen = await this.#choose()
+    if (!needsKnownNode || takesOtherCluster || this.#isKnown(chosen.node)) return chosen
+    throw new MusterError('ERR_SITE_STRANGER', { name: this.name, node: shortId(chosen.node) })
   }
 
   /** Consecutive commands choose the same node, which matters for what is local to one, such as a netboot window. */

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { orElse } from '../../core/model/or-else.ts'
 import { MusterError } from '../../errors/index.ts'
-import { noteCount, usedUp } from '../../os/install/installed-count.ts'
+import { noteCount, usedUp } from '../../system/installed-count.ts'
 import { networkOf } from '../../os/site-config/later-token.ts'
 import { layout, type SiteFolder } from './site-folder.ts'
 import { ownConfig, usableConfig } from './tokens.ts'
@@ -40,6 +40,7 @@ export async function rememberCluster(
   } catch {
     return
   }
+  if (before !== undefined) await site.rememberNodes([])
   // An ISO that cannot be marked gives its right only for days.
   for (const iso of site.isos()) await noteCount(iso, usedUp).catch(() => false)
   print(`The site ${name} is the cluster ${cluster.slice(0, 8)}, and this folder stays with it.`)

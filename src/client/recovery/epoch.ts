@@ -41,6 +41,9 @@ import { describeOutdated, findOutdated, noneOutdated, warnOfOutdated, withdrawO
 /** After a quorum is lost, the surviving servers need a few polls of k3s to notice, and to show their databases. */
 const noticeMs = 30_000
 
+/** How long a revocation waits for the API. */
+const electionMs = 60_000
+
 /** How long a restore waits for one more of the machines that a new cluster expects. */
 const nextMachineMs = 60_000
 
@@ -178,6 +181,25 @@ export async function rekey(
   // Not beforehand, because a stolen node could claim later data of every volume.
   await warnOfOutdated(session)
   return { ...result, token: begun.token! }
+}
+
+/**
+ * A rekey that follows a revocation, whose token is new already. It takes only a database that is serving, so nothing is
+ * lost. Returns false if there is no Kubernetes. Throws ERR_RECOVERY_REFUSED.
+ */
+export async function replaceExposedKeys(session: Session, options: WaitOptions): Promise<boolean> {
+  const { plan } = await session.call('GET /v1/status')
+  if (plan === null || !(await readSite(session)).items.some(({ k3sVersion }) => k3sVersion !== ''))
+    return false
+  // A banned server may have led etcd.
+  const site = await session.poll(() => session.call('GET /v1/recovery'), hasEtcdQuorum, electionMs)
+  const intent = hasEtcdQuorum(site) ? await fromSurvivors(session, site, true) : undefined
+  if (intent?.source !== 'database') throw refused('the Kubernetes API is not ready', 'See `muster why`.')
+  checkLost(site, [])
+  await review(session, site, { ...intent, action: 'rekey' })
+  await followRestore(session, (await beginWithReturned(session, site, intent)).site, options)
+  await warnOfOutdated(session)
+  return true
 }
 
 /** The key has opened the backup, so it was removed since, or the cluster is a new one. */

@@ -3,7 +3,7 @@ import { imageFiles, mediaConfigBytes } from '../model/layout.ts'
 import { MusterError } from '../../errors/index.ts'
 import { openFile } from '../../system/disposable.ts'
 import { replaceFileSync } from '../../system/files.ts'
-import { countField } from '../install/installed-count.ts'
+import { countField } from '../../system/installed-count.ts'
 import { fileOf, openMedia, paddedConfig } from './media.ts'
 
 /**

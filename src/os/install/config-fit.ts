@@ -22,8 +22,13 @@ export function requireFit(media: MediaFiles, text: string): void {
   const { options } = readInstallOptions(config?.machine.install)
   const [root, entry] = [media.files.get(imageFiles.root), media.files.get(imageFiles.installed)]
   if (options.source !== undefined || root === undefined || entry === undefined) return
-  if (config?.bootstrapUntil !== undefined && (readUki(media.read(imageFiles.installed, ukiHeadBytes))?.level ?? untilLevel) < untilLevel)
-    throw usage('a new site needs an image with muster 0.6.0 or later: take a newer base, or build with --base none')
+  if (
+    config?.bootstrapUntil !== undefined &&
+    (readUki(media.read(imageFiles.installed, ukiHeadBytes))?.level ?? untilLevel) < untilLevel
+  )
+    throw usage(
+      'a new site needs an image with muster 0.6.0 or later: take a newer base, or build with --base none',
+    )
   const fault = layoutFault(options.partitions, { rootBytes: root.bytes, entryBytes: entry.bytes })
   if (fault !== undefined) throw usage(`install.partitions: ${fault}`)
   if (options.kernelArguments)

@@ -18,7 +18,8 @@ export async function eraseDisk(
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
   const disk = (await surveyDisks(installer)).find((each) => [each.path, ...each.aliases].includes(path))
-  if (disk?.type !== 'disk') throw usage(`${path} is not a disk on this machine: see \`muster machine disks\``)
+  if (disk?.type !== 'disk')
+    throw usage(`${path} is not a disk on this machine: see \`muster machine disks\``)
   const record = (await readDataDiskRecords(root)).find(({ uuid }) => uuid === disk.dataLabel?.uuid)
   const users = [
     ...disk.mounts,

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { type AgentConfig, mayBootstrap } from '../../config/index.ts'
 import { parseToken } from '../../core/token/text.ts'
-import { countOn, noteCount } from './installed-count.ts'
+import { countOn, noteCount } from '../../system/installed-count.ts'
 import { tokenPrimitives } from '../wiring/boot.ts'
 
 // The first install media of a site give the right to bootstrap to as many machines as the cluster waits for. A stick counts

@@ -136,7 +136,12 @@ export function connectByOperatorKey(): void {
       '--operator-key',
       file('first.key'),
     )
-    await order(lab, 'h2', ['operator', 'remove', operatorKey.publicKey.slice(0, 12)], file('second.key'))
+    await order(
+      lab,
+      'h2',
+      ['operator', 'remove', operatorKey.publicKey.slice(0, 12), '--keep-keys'],
+      file('second.key'),
+    )
     await connect.printed('not an operator key of this cluster', waitMs)
     await eventually(
       lab,

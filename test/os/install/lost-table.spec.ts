@@ -90,7 +90,7 @@ it.each([
     'foreign',
     () => changed(blankMachine, [0, randomBytes(2 ** 21)], [-tableBytes, randomBytes(tableBytes)]),
   ],
-  ['an installation after wipefs', 'none', () => changed(used, [510, zeroes(10)], [-512, zeroes(8)])],
+  ['an installation after wipefs', 'foreign', () => changed(used, [510, zeroes(10)], [-512, zeroes(8)])],
 ])('installs unattended on %s', async (_, wipe, prepare) => {
   await expect(installUnattended(await prepare(), wipe)).resolves.toMatchObject({
     outcome: { kind: 'installed' },

@@ -208,18 +208,21 @@ describe('a medium left in an installed machine', () => {
 })
 
 describe('a disk that holds data without a signature', () => {
+  const { sizeBytes } = new MemoryMachine(blankMachine).disk
   it.each([
-    ['an SPDK blobstore', Buffer.from('SPDKBLOB')],
-    ['a bcachefs file system', Buffer.concat([Buffer.alloc(4_120), Buffer.from('c68573f666ce90a9', 'hex')])],
-    ['data that looks encrypted', randomBytes(4_096)],
-  ])('is not taken for an empty one: %s', async (what, beginning) => {
+    ['text at its start', 0, Buffer.from('orders')],
+    ['a superblock behind a blank block', 4_120, Buffer.from('c68573f666ce90a9', 'hex')],
+    ['a partition whose table is gone', 2 ** 20, randomBytes(512)],
+    ['data in the middle', sizeBytes / 2, Buffer.alloc(sizeBytes / 32, 1)],
+    ['data at its end', sizeBytes - 65_536, randomBytes(512)],
+  ])('is not taken for an empty one: %s', async (_, offset, data) => {
     const machine = new MemoryMachine(blankMachine)
-    await machine.disk.write(0, beginning)
+    await machine.disk.write(offset, data)
     await machine.disk.flush()
     const before = machine.content.pages
     await expect(insertMedia([machine], { image })).rejects.toMatchObject({ code: 'ERR_DISK_NONE' })
     const named = insertMedia([machine], { image, block: { device: pathOf(0) } })
-    await expect(named).rejects.toThrow(`contains ${what}`)
+    await expect(named).rejects.toThrow('contains data of an unknown kind')
     expect(machine.content.pages).toEqual(before)
     const { outcome } = await insertMedia([machine], { image, block: { wipe: 'foreign' } })
     expect(outcome.kind).toBe('installed')

@@ -1,5 +1,5 @@
 import { open } from 'node:fs/promises'
-import { readPart } from '../../system/files.ts'
+import { readPart } from './files.ts'
 
 // How many machines an ISO has given the right to bootstrap. It stands in the field "application use" of the primary volume
 // descriptor (ECMA-119, 8.4.32), behind the pointer to the applications, so it changes no file and no signature.
