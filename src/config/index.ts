@@ -18,6 +18,7 @@ export {
   joinOnly,
   withSettings,
   withoutJoinDelay,
+  withoutLastDay,
 } from './new-machine.ts'
 export { overlayFaults } from './networks.ts'
 export { peerMultiaddr, relayAddress } from './peers.ts'

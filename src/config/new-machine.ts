@@ -102,17 +102,20 @@ function dayOf(ms: number): string {
 
 /** The file of install media for a new site, whose machines have no cluster to wait for. */
 export function withoutJoinDelay(text: string): string {
-  const delays: readonly unknown[] = [joinDelay, formerJoinDelay]
+  return withoutLastDay(withoutKey(text, 'delay', (value) => value === joinDelay || value === formerJoinDelay))
+}
+
+export function withoutLastDay(text: string): string {
+  return withoutKey(text, 'until', (value) => value !== undefined)
+}
+
+/** Removes a key of `muster.bootstrap`. */
+function withoutKey(text: string, key: string, isRemoved: (value: unknown) => boolean): string {
   const documents = parseAllDocuments(text, { schema: 'failsafe' })
   const changed = documents.filter((document) => {
     const bootstrap = document.getIn(['muster', 'bootstrap'])
-    if (!isMap(bootstrap)) return false
-    const removed = [
-      delays.includes(bootstrap.get('delay')) && bootstrap.delete('delay'),
-      bootstrap.delete('until'),
-    ]
-    if (removed.includes(true) && bootstrap.items.length === 0) document.deleteIn(['muster', 'bootstrap'])
-    return removed.includes(true)
+    if (!isMap(bootstrap) || !isRemoved(bootstrap.get(key))) return false
+    return document.deleteIn(['muster', 'bootstrap', ...(bootstrap.items.length > 1 ? [key] : [])])
   })
   return changed.length === 0 ? text : documents.map((each) => each.toString({ lineWidth: 0 })).join('')
 }

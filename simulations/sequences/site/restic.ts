@@ -20,7 +20,7 @@ function add({ path }: OpenRepository, folder: string, text: string): string {
   return sha256(text)
 }
 
-function open({ path, password }: OpenRepository, snapshot: string): { name: string; rows: string } {
+async function open({ path, password, absent }: OpenRepository, snapshot: string): Promise<{ name: string; rows: string }> {
   const read = (name: string, hash = basename(name)): string => {
     const text = readFileSync(join(path, name), 'utf8')
     assert.equal(sha256(text), hash, `restic cannot decrypt ${name}`)
@@ -28,6 +28,7 @@ function open({ path, password }: OpenRepository, snapshot: string): { name: str
   }
   read('config', sha256(sha256(password)))
   const [name = '', pack] = read(`snapshots/${snapshot}`).split(' ')
+  await absent?.bring(`data/00/${pack}`)
   return { name, rows: read(`data/00/${pack}`) }
 }
 
@@ -52,6 +53,7 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
       try {
         for (const { repository, directory } of jobs) {
           const pack = add(repository, 'data/00', readFileSync(join(directory, 'rows'), 'utf8'))
+          await repository.absent?.makeRoom()
           await step()
           taken.push({
             id: add(repository, 'snapshots', `${basename(directory)} ${pack} ${Date.now()}`),
@@ -64,13 +66,13 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
       return resting() === before ? taken : 'changed'
     },
     async restore(repository, { snapshot, target }) {
-      const { name, rows } = open(repository, snapshot)
+      const { name, rows } = await open(repository, snapshot)
       write(join(target, name, 'rows'), 'partial')
       await step()
       write(join(target, name, 'rows'), rows)
     },
     async check(repository): Promise<undefined> {
-      for (const id of readdirSync(join(repository.path, 'snapshots'))) open(repository, id)
+      for (const id of readdirSync(join(repository.path, 'snapshots'))) await open(repository, id)
     },
     users: async () =>
       shop.running?.on === machine
@@ -88,6 +90,7 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
       for (const pack of readdirSync(packs)) if (!used.includes(pack)) rmSync(join(packs, pack))
     },
     idle: nothing,
+    keepListings: nothing,
     exec: nothing,
     thaw: nothing,
   }

@@ -7,6 +7,7 @@ import type { RunProgram } from '../../core/ports.ts'
 import { embeddedText } from '../../system/embedded-text.ts'
 import { namesIn, unlessMissing } from '../../system/files.ts'
 import { inOwnUnit } from './own-unit.ts'
+import { serveRepository } from './rest-server.ts'
 import { writeFastKey } from './restic-key.ts'
 
 const script = embeddedText(new URL('snapshot.sh', import.meta.url))
@@ -144,6 +145,10 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     return result.exitCode === 0 || haveOnlyVanished(result)
   }
 
+  async keepListings(repository: OpenRepository, signal: AbortSignal): Promise<void> {
+    await this.#restic(repository, ['--no-lock', '--quiet', 'stats', '--mode=raw-data'], signal)
+  }
+
   async prune(repository: OpenRepository, spareBytes: number, signal: AbortSignal): Promise<void> {
     // Whatever is repacked must be copied to the holders again.
     const limits = ['--max-unused=25%', `--max-repack-size=${Math.max(0, Math.floor(spareBytes))}`]
@@ -178,6 +183,7 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     signal: AbortSignal,
   ): Promise<Result> {
     await using work = await this.#workDirectory()
+    await using run = new Run(work.path, signal)
     const [program, groups] = [join(work.path, 'snapshot.sh'), join(work.path, 'cgroups')]
     const { users = [], seconds = 0 } = pause ?? {}
     await writeFile(program, script)
@@ -186,7 +192,7 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     for (const { repository, directory, parent, clone, mustRest } of jobs)
       command.push(
         repository.path,
-        await prepare(repository, work.path),
+        await run.prepare(repository),
         directory,
         clone ? `--clone=${clone}` : parent ? `--parent=${parent}` : '--force',
         mustRest ? 'rest' : '-',
@@ -200,7 +206,7 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
     if (pause) ending.defer(() => this.#thaw(work.path))
     return await this.#runApart(
       command,
-      signal,
+      run.signal,
       pause ? [urgent, ...limits] : jobs.some(({ mustRest }) => mustRest) ? background : idle,
     )
   }
@@ -238,16 +244,12 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
 
   async #attempt(repository: OpenRepository, words: readonly string[], signal: AbortSignal): Promise<Result> {
     await using work = await this.#workDirectory()
-    const flags = [
-      '--repo',
-      repository.path,
-      '--password-file',
-      await prepare(repository, work.path),
-      '--no-cache',
-    ]
+    await using run = new Run(work.path, signal)
+    const files = await run.prepare(repository)
+    const flags = [`--repository-file=${files}.place`, `--password-file=${files}`, ...flagsOf(repository)]
     return await this.#runApart(
       ['flock', `${repository.path}/.`, 'restic', ...flags, ...words],
-      signal,
+      run.signal,
       words.includes('check') ? idle : background,
     )
   }
@@ -259,12 +261,12 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
   ): Promise<Result> {
     const { run, hasSystemd } = this.#init
     const options = { timeoutMs, outputBytesMax, signal }
-    if (!hasSystemd) return run(command, options)
     const { unit, command: wrapped } = inOwnUnit(command, properties)
     try {
-      return await run(wrapped, options)
+      return await run(hasSystemd ? wrapped : command, options)
     } catch (error) {
-      await run(['systemctl', 'stop', unit])
+      if (hasSystemd) await run(['systemctl', 'stop', unit])
+      signal.throwIfAborted()
       throw error
     }
   }
@@ -288,12 +290,38 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
   }
 }
 
-/** Removes the locks of killed runs, and returns a file with the password. */
-async function prepare({ path, password }: OpenRepository, work: string): Promise<string> {
-  for (const name of await namesIn(join(path, 'locks'))) await rm(join(path, 'locks', name), { force: true })
-  const file = join(work, randomUUID())
-  await writeFile(file, password, { mode: 0o600 })
-  return file
+/** What one run of restic needs. It ends early if a pack that is elsewhere cannot be fetched or sent. */
+class Run implements AsyncDisposable {
+  readonly signal: AbortSignal
+  readonly #work: string
+  readonly #failed = new AbortController()
+  readonly #servers = new AsyncDisposableStack()
+
+  constructor(work: string, signal: AbortSignal) {
+    this.#work = work
+    this.signal = AbortSignal.any([signal, this.#failed.signal])
+  }
+
+  /** Removes the locks of killed runs. Returns a file with the password; `.place` and `.flags` beside it say the rest. */
+  async prepare(repository: OpenRepository): Promise<string> {
+    const { path, password, absent } = repository
+    for (const name of await namesIn(join(path, 'locks'))) await rm(join(path, 'locks', name), { force: true })
+    const server = absent && (await serveRepository(path, absent, (error) => this.#failed.abort(error)))
+    const file = join(this.#work, randomUUID())
+    await writeFile(file, password, { mode: 0o600 })
+    await writeFile(`${file}.place`, this.#servers.use(server)?.url ?? path, { mode: 0o600 })
+    await writeFile(`${file}.flags`, flagsOf(repository).join('\n'))
+    return file
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#servers.disposeAsync()
+  }
+}
+
+/** restic caches the packs with listings. Each connection may have a pack on the disk that there is no room for. */
+function flagsOf({ path, absent }: OpenRepository): readonly string[] {
+  return absent ? [`--cache-dir=${join(path, 'cache')}`, '--option=rest.connections=2'] : ['--no-cache']
 }
 
 /** Follows no link. Returns whether the path was there. */

@@ -6,6 +6,7 @@
 #
 # CGROUPS is a file with one path in each line. With 0 seconds, there is no limit. FLAG is one of restic, or
 # --clone=PATH for a reflink copy instead. If REST is `rest` and the directory changes meanwhile, the exit code is 75.
+# PASSWORD_FILE.place says where restic finds the repository, and PASSWORD_FILE.flags has one of its flags in each line.
 verb=$1 groups=$2
 shift 2
 
@@ -41,6 +42,13 @@ save() {
   return "$code"
 }
 
+back_up() {
+  repository=$1 files=$2 directory=$3 flag=$4
+  set --
+  while IFS= read -r line || [ -n "$line" ]; do set -- "$@" "$line"; done <"$files.flags"
+  flock "$repository" restic --repository-file "$files.place" --password-file "$files" "$@" --json --quiet backup "$flag" "${directory##*/}"
+}
+
 # 3 means that restic could not read some file. The caller decides about that.
 save_all() {
   status=0
@@ -48,7 +56,7 @@ save_all() {
     cd "${3%/*}" || return 1
     case $4 in
       --clone=*) cp -aT --reflink=always "$3" "${4#*=}" ;;
-      *) save flock "$1" restic --repo "$1" --password-file "$2" --no-cache --json --quiet backup "$4" "${3##*/}" ;;
+      *) save back_up "$@" ;;
     esac || status=$?
     [ "$status" = 0 ] || [ "$status" = 3 ] || break
     shift 5

@@ -153,7 +153,8 @@ async function serveIso(invocation: Invocation): Promise<void> {
   const [iso = ''] = words
   const { image, config: ofIso } = bootImageOfIso(iso)
   const path = flags.text('config')
-  const config = path === undefined ? ofIso : await mediaConfig(invocation, path)
+  const { configFor, openMedia } = await import('../../os/image/media.ts')
+  const config = path === undefined ? ofIso : configFor(openMedia(iso), await mediaConfig(invocation, path))
   if (config === '') throw usage(`${iso} has no configuration: pass one with --config FILE`)
   await checkAgainstIso(config, iso)
   const lan = openLan(flags.text('interface') ?? '')

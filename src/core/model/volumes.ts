@@ -120,6 +120,20 @@ export interface StoredVolume {
 export interface OpenRepository {
   readonly path: string
   readonly password: string
+  /** Set if its packs need not all be on this disk. */
+  readonly absent?: AbsentPacks | undefined
+}
+
+/** The packs of a repository that are elsewhere, by their paths in it. If a method rejects, restic ends with that error. */
+export interface AbsentPacks {
+  /** With their sizes. */
+  list(): Promise<ReadonlyMap<string, number>>
+  /** Puts one into its place for a while. */
+  bring(name: string): Promise<void>
+  /** restic has deleted it. */
+  forget(name: string): void
+  /** restic has written a pack, and waits for this. */
+  makeRoom(): Promise<void>
 }
 
 export interface SnapshotJob {
@@ -175,6 +189,8 @@ export interface VolumeTools {
   markChanged(directory: string, since: number): Promise<boolean>
   /** Writes those files to the disk, so that the next write through mmap changes their times. Returns whether that worked. */
   flush(directory: string, since: number): Promise<boolean>
+  /** Keeps the listings of all snapshots on this disk, so that later backups read no absent pack. */
+  keepListings(repository: OpenRepository, signal: AbortSignal): Promise<void>
   prune(repository: OpenRepository, spareBytes: number, signal: AbortSignal): Promise<void>
   /** Waits until no restic uses the repository, not even that of an earlier agent. */
   idle(path: string, signal: AbortSignal): Promise<void>

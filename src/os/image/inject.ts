@@ -4,7 +4,7 @@ import { MusterError } from '../../errors/index.ts'
 import { openFile } from '../../system/disposable.ts'
 import { replaceFileSync } from '../../system/files.ts'
 import { countField } from '../../system/installed-count.ts'
-import { fileOf, openMedia, paddedConfig } from './media.ts'
+import { configFor, fileOf, openMedia, paddedConfig } from './media.ts'
 
 /**
  * Puts a cloud-config into a finished ISO by overwriting the file of fixed size that holds it. The caller has checked
@@ -26,7 +26,7 @@ export function injectConfig(
     const detail = `${imageFiles.config} has ${place.bytes} bytes instead of ${mediaConfigBytes}`
     throw new MusterError('ERR_IMAGE_UNKNOWN', { path: iso, detail })
   }
-  const bytes = paddedConfig(config, mediaConfigBytes)
+  const bytes = paddedConfig(configFor(medium, config), mediaConfigBytes)
   if (output === iso) {
     prepare?.(iso)
     writeConfig(iso, bytes, place.offset)

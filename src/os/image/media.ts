@@ -7,6 +7,8 @@ import { MusterError } from '../../errors/index.ts'
 import { openFile } from '../../system/disposable.ts'
 import { readAt } from '../../system/read-at.ts'
 import { sbomFile } from './sbom/spdx.ts'
+import { withoutLastDay } from '../../config/index.ts'
+import { readUki, ukiHeadBytes } from '../model/uki.ts'
 
 /** The files of an image, on an ISO or in a directory. */
 export interface InstallMedia {
@@ -105,4 +107,13 @@ export function paddedConfig(text: string, bytes: number): Buffer {
   if (content.length > bytes)
     throw new MusterError('ERR_IMAGE_CONFIG_SIZE', { bytes: content.length, most: bytes })
   return Buffer.concat([content, Buffer.alloc(bytes - content.length, '\n')])
+}
+
+/** An image of a lower level refuses `muster.bootstrap.until`. */
+const untilLevel = 6
+
+/** The configuration as the image of these media reads it. */
+export function configFor(media: InstallMedia, text: string): string {
+  const entry = media.files.has(imageFiles.installed) ? media.read(imageFiles.installed, ukiHeadBytes) : undefined
+  return ((entry && readUki(entry)?.level) ?? untilLevel) < untilLevel ? withoutLastDay(text) : text
 }

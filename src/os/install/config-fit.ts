@@ -4,12 +4,9 @@ import { layoutFault } from './foreseen-faults.ts'
 import { readInstallOptions } from './install-options.ts'
 import { imageFiles } from '../model/layout.ts'
 import { readSections } from '../model/pe.ts'
-import { commandLineIn, readUki, ukiHeadBytes } from '../model/uki.ts'
+import { commandLineIn, ukiHeadBytes } from '../model/uki.ts'
 import { policySection } from '../secure/tpm-policy.ts'
 import { argumentsFault } from '../model/grub-options.ts'
-
-/** An image of a lower level refuses `muster.bootstrap.until`. */
-const untilLevel = 6
 
 interface MediaFiles {
   readonly files: ReadonlyMap<string, { readonly bytes: number }>
@@ -18,17 +15,9 @@ interface MediaFiles {
 
 /** Throws ERR_USAGE or ERR_KERNEL_ARGUMENTS if no machine would install the image of this install media with this configuration. */
 export function requireFit(media: MediaFiles, text: string): void {
-  const { config } = readConfig([{ path: '', text }], 'machine')
-  const { options } = readInstallOptions(config?.machine.install)
+  const { options } = readInstallOptions(readConfig([{ path: '', text }], 'machine').config?.machine.install)
   const [root, entry] = [media.files.get(imageFiles.root), media.files.get(imageFiles.installed)]
   if (options.source !== undefined || root === undefined || entry === undefined) return
-  if (
-    config?.bootstrapUntil !== undefined &&
-    (readUki(media.read(imageFiles.installed, ukiHeadBytes))?.level ?? untilLevel) < untilLevel
-  )
-    throw usage(
-      'a new site needs an image with muster 0.6.0 or later: take a newer base, or build with --base none',
-    )
   const fault = layoutFault(options.partitions, { rootBytes: root.bytes, entryBytes: entry.bytes })
   if (fault !== undefined) throw usage(`install.partitions: ${fault}`)
   if (options.kernelArguments)

@@ -55,7 +55,7 @@ export function checkStorage(site: Site, flags: readonly WrittenFlag[]): readonl
       : check({ path: 'muster.backup.directory' }, directory, 'the backups', isInstalled)
   const ofFiles = site.files.flatMap((file) => [
     ...dataPathsIn(file).flatMap(({ path, line }) =>
-      check({ path: [...file.key, 'content'], line }, path, 'the data', false),
+      check({ path: [...file.key, 'content'], line }, path, 'the data', isInstalled),
     ),
     ...(file.path === '/etc/fstab' ? checkFstab(file) : hiddenFaults(file, site)),
     ...(file.appends && persists(file.path)

@@ -15,6 +15,7 @@ import { ServedFiles } from '../../../../system/served-files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { ChunkFetcher } from '../../../chunk-fetcher.ts'
 import { failure, type Fault, faultOf, Locks, type Work } from '../work.ts'
+import { absentPacks } from './absent-packs.ts'
 import { backupsIn, type Catalog } from './catalog.ts'
 import { findOffsite, readBack, upload } from './offsite.ts'
 import type { Parts } from './parts.ts'
@@ -39,6 +40,7 @@ export class Copies {
   readonly #served = new ServedFiles()
   readonly #offered = new Set<string>()
   readonly #uploads = new Locks()
+  readonly #held = new WeakSet<Catalog>()
   /** The catalog that each off-site target has, by repository. */
   readonly #uploaded = new WeakMap<Repository, Readonly<Record<string, Catalog>>>()
   /** The kinds of the off-site targets that the last upload has found on this very machine. */
@@ -85,6 +87,27 @@ export class Copies {
     }
   }
 
+  /** Every other place that may have files of a repository. */
+  sourcesOf(catalog: Catalog, work: Work, credentials?: S3Credentials): readonly FileSource[] {
+    const parts = this.#parts
+    let outside: ReturnType<typeof findOffsite> | undefined
+    const offsite = (kind: string): FileSource =>
+      async function* (name) {
+        const { copies, fault } = await (outside ??= findOffsite(parts, [catalog.claim], credentials, work.signal))
+        const same = copies.filter((one) => one.place === kind && one.catalog.id === catalog.id)
+        const copy = same.findLast((one) => one.catalog.serial === catalog.serial) ?? same.at(-1)
+        if (copy === undefined) throw new Error(fault || 'it is not off-site either')
+        yield* copy.source(name)
+      }
+    return [
+      ...parts.peers.all
+        .filter(({ id, isConnected }) => isConnected && id !== parts.self)
+        .toSorted((a, b) => Number(b.id === catalog.owner) - Number(a.id === catalog.owner))
+        .map(({ id }) => this.sourceAt(id, catalog.id, work)),
+      ...parts.targets().map(({ kind }) => offsite(kind)),
+    ]
+  }
+
   /** Makes this node's copy complete, from wherever the files are. The caller holds the volume's lock. */
   async complete(
     wanted: Catalog,
@@ -93,45 +116,27 @@ export class Copies {
       need,
       isThorough = false,
       isPartial = false,
+      isSlim,
       credentials,
     }: {
       need: 'routine' | 'urgent'
       isThorough?: boolean
       isPartial?: boolean
+      /** Left out: as it is. */
+      isSlim?: boolean | undefined
       credentials?: S3Credentials | undefined
     },
   ): Promise<Repository> {
-    const parts = this.#parts
-    const { store, peers, self } = parts
+    const { store, self } = this.#parts
     const repository = store.ensure(wanted.id)
     if (repository.notes.isPruning) return repository
     const catalog =
       repository.catalog && repository.catalog.serial >= wanted.serial ? repository.catalog : wanted
-    let outside: ReturnType<typeof findOffsite> | undefined
-    const offsite = (kind: string): FileSource =>
-      async function* (name) {
-        const { copies, fault } = await (outside ??= findOffsite(
-          parts,
-          [catalog.claim],
-          credentials,
-          work.signal,
-        ))
-        const same = copies.filter((one) => one.place === kind && one.catalog.id === catalog.id)
-        const copy = same.findLast((one) => one.catalog.serial === catalog.serial) ?? same.at(-1)
-        if (copy === undefined) throw new Error(fault || 'it is not off-site either')
-        yield* copy.source(name)
-      }
-    const sources = [
-      ...peers.all
-        .filter(({ id, isConnected }) => isConnected && id !== self)
-        .toSorted((a, b) => Number(b.id === catalog.owner) - Number(a.id === catalog.owner))
-        .map(({ id }) => this.sourceAt(id, catalog.id, work)),
-      ...parts.targets().map(({ kind }) => offsite(kind)),
-    ]
     await repository
-      .fill(catalog, sources, {
+      .fill(catalog, this.sourcesOf(catalog, work, credentials), {
         isThorough: isThorough || repository.notes.isDamaged === true || repository.notes.isSuspect === true,
         isPartial,
+        isSlim: isSlim ?? repository.notes.isSlim === true,
         reserve: (bytes) => store.reserve(bytes, need),
         signal: work.signal,
       })
@@ -168,7 +173,7 @@ export class Copies {
     if (!isCredible()) throw failure(`this data of ${catalog.claim} is not known to be on ${catalog.node}`)
     await locks.hold([catalog.volume], work.signal, async () => {
       if (owned()) await store.replaceOthers(catalog.volume, catalog.id)
-      const fetch = (): Promise<Repository> => this.complete(catalog, work, { need: 'routine' })
+      const fetch = (): Promise<Repository> => this.complete(catalog, work, { need: 'routine', isSlim: false })
       const repository = await fetch().catch(async (error: unknown) => {
         if (!isOutOfRoom(faultOf(error))) throw error
         // A new backup is worth more than those that its owner has dropped.
@@ -208,7 +213,14 @@ export class Copies {
       return false
     }
     const found = await Promise.all(Array.from({ length: holdersWanted }, findHolder))
-    return found.includes(true) ? undefined : fault
+    if (!found.includes(true)) return fault
+    this.#held.add(catalog)
+    return undefined
+  }
+
+  /** On the owner: whether another node has confirmed its current catalog. */
+  isHeld({ catalog }: Repository): boolean {
+    return catalog !== undefined && this.#held.has(catalog)
   }
 
   /** On the owner: brings every off-site target up to date, even if one fails. Returns that failure. */
@@ -222,7 +234,8 @@ export class Copies {
         ) {
           work.report(`copying the backup of ${catalog.claim} off-site`)
           try {
-            await upload(repository, catalog, target, { ...this.#parts, signal: work.signal })
+            const { bring } = absentPacks(repository, this.sourcesOf(catalog, work), work.signal)
+            await upload(repository, catalog, target, { ...this.#parts, signal: work.signal }, bring)
             if (await target.isOnMachine?.()) this.#onMachine.add(target.kind)
             else this.#onMachine.delete(target.kind)
             this.#uploaded.set(repository, { ...this.#uploaded.get(repository), [target.kind]: catalog })

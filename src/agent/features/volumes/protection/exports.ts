@@ -20,7 +20,8 @@ export class Export {
       .toSorted((a, b) => b.catalog.serial - a.catalog.serial)
     if (same[0] === undefined) throw failure('no reachable node has this backup')
     this.#catalog = same[0].catalog
-    this.#sources = same.map(({ holder }) => copies.sourceAt(holder!, id, work))
+    const elsewhere = same.some(({ isSlim }) => isSlim) ? copies.sourcesOf(this.#catalog, work) : []
+    this.#sources = [...same.map(({ holder }) => copies.sourceAt(holder!, id, work)), ...elsewhere]
   }
 
   /** What restic needs for a restore. */

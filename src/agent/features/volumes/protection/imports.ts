@@ -49,7 +49,7 @@ export class Imports {
       throw failure('the node has not asked for this file', 'Run the command again.')
     await store.reserve(bytes, 'urgent')
     await locks.hold([catalog.volume], signal, () =>
-      store.ensure(id).add([name, bytes], catalog, () => parts, signal),
+      store.ensure(id).add([name, bytes], catalog, [() => parts], signal),
     )
   }
 }

@@ -49,6 +49,7 @@ import { RepositoryStore } from './store.ts'
 import { backupOf, backupsOf, patientAttempts, Surveyor } from './survey.ts'
 import { Taker } from './taker.ts'
 import { keepUp } from './upkeep.ts'
+import { Spill } from './spill.ts'
 
 /** Below this percentage of free space, the kubelet deletes images. */
 const fillingBelow = 15
@@ -116,7 +117,7 @@ export class Protection {
     const surveyor = (this.#surveyor = new Surveyor(parts))
     this.imports = new Imports(parts)
     this.#holdings = new Holdings(parts)
-    const taker = new Taker(parts, copies, new Orders(parts, surveyor))
+    const taker = new Taker(parts, copies, new Orders(parts, surveyor), new Spill(parts, copies, surveyor))
     const schedule = (this.#schedule = new Schedule({ ...parts, taker, copies, surveyor }))
     const operations = new Operations(parts, surveyor)
     const reclaimer = new Reclaimer(parts, surveyor)
@@ -402,7 +403,9 @@ export class Protection {
               id: one.id,
               serial: one.catalog.serial,
               offsite: this.#copies.offsiteOf(one),
-              isDamaged: one.notes.isDamaged,
+              // Neither counts as a copy.
+              isDamaged: one.notes.isDamaged || one.notes.isSlim,
+              isSlim: !one.notes.isDamaged && one.notes.isSlim,
               isImported: one.notes.isImported,
             }
           : [],

@@ -31,6 +31,8 @@ export interface Report {
     readonly id: string
     readonly serial: number
     readonly isDamaged?: boolean | undefined
+    /** It counts as damaged only because its packs are elsewhere. */
+    readonly isSlim?: boolean | undefined
     readonly isImported?: boolean | undefined
     /** When the last backup at each off-site target, and on an operator's computer, was taken. */
     readonly offsite: Readonly<Record<string, number>>
@@ -158,6 +160,7 @@ const report = z.object({
         id,
         serial: z.int(),
         isDamaged: z.boolean().optional(),
+        isSlim: z.boolean().optional(),
         isImported: z.boolean().optional(),
         offsite: z.record(text.max(16), z.int()),
       }),

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { OffsiteTarget, S3Credentials } from '../../../../core/model/volumes.ts'
+import type { AbsentPacks, OffsiteTarget, S3Credentials } from '../../../../core/model/volumes.ts'
 import { readBody } from '../../../../system/http.ts'
 import { JsonCache } from '../../../../system/json-cache.ts'
 import { faultOf } from '../work.ts'
 import { type Catalog, catalogBytesMax, readCatalog } from './catalog.ts'
 import type { Parts } from './parts.ts'
-import { type FileSource, hashOf, lostFile, type Repository } from './repository.ts'
+import { type FileSource, hashOf, isPack, lostFile, type Repository } from './repository.ts'
 import type { Copy } from './survey.ts'
 
 // Off-site, a repository is at volumes/NAMESPACE_CLAIM/ID. A bucket gets a complete copy each month, at MONTH-ID, so that
@@ -70,6 +70,7 @@ export async function upload(
   catalog: Catalog,
   target: OffsiteTarget,
   { time, signal }: Parts,
+  bring?: AbsentPacks['bring'],
 ): Promise<void> {
   const month = target.remove ? '' : new Date(time.wallMs()).toISOString().slice(0, 8)
   const folder = `${folderOf(catalog.claim)}/${month}${catalog.id}`
@@ -84,6 +85,7 @@ export async function upload(
   try {
     for (const name of wanted) {
       if (sent.has(name) && (await target.has?.(`${folder}/${name}`)) !== false) continue
+      if (repository.notes.isSlim && isPack(name)) await bring?.(name)
       if (name !== 'password.age' && !(await repository.isIntact(name, catalog)))
         throw lostFile(name, catalog, 'its checksum is wrong')
       await target.put(`${folder}/${name}`, join(repository.path, name), signal)

@@ -28,7 +28,7 @@ interface Situation {
 export function presentVolumes(items: readonly VolumeItem[], situation: Situation): readonly VolumeItem[] {
   const { survey, volumes } = situation
   const backups = Map.groupBy(
-    backupsOf(survey.copies.filter(({ isDamaged }) => !isDamaged)),
+    backupsOf(survey.copies.filter(({ isDamaged, isSlim }) => !isDamaged || isSlim)),
     ({ volume }) => volume,
   )
   const listed = items.map((item): VolumeItem => {

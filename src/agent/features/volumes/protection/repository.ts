@@ -36,6 +36,8 @@ export interface Notes {
   readonly fetchedAt?: number
   /** An operator has uploaded it, so no node has checked with the cluster who wrote it. */
   readonly isImported?: boolean
+  /** Packs that the catalog names may be only elsewhere, so this is no copy. */
+  readonly isSlim?: boolean
   /** restic may have replaced files that the catalog names. */
   readonly isPruning?: boolean
   readonly prunedAt?: number
@@ -64,6 +66,8 @@ export class Repository {
   bytes = 0
   /** Of the files that have their final names. Only damage changes those, and `fill` looks for that. */
   #sizes = new Map<string, number>()
+  /** The packs that restic has deleted since the last catalog. */
+  readonly forgotten: Set<string> = new Set()
 
   constructor(path: string) {
     this.path = path
@@ -131,19 +135,55 @@ export class Repository {
     const files = (await this.present()).filter(
       ([name]) => repositoryFile.test(name) && (snapshots.has(name) || !/^(snapshots|lists)/.test(name)),
     )
-    const text = JSON.stringify(files)
+    const catalog = await this.#sign(content, [...files, ...(await this.absent())], crypto)
+    this.forgotten.clear()
+    await this.removeUnlisted()
+    return catalog
+  }
+
+  /** On the owner, while restic writes: adds its packs so far to the catalog, so that others can take them. */
+  async publishPacks(crypto: Crypto): Promise<Catalog> {
+    // An index is written after its packs, so those of these are found next.
+    const indexes = (await this.present()).filter(([name]) => name.startsWith('index/'))
+    const packs = (await this.present()).filter(([name]) => isPack(name))
+    const added = [...packs, ...indexes].filter(([name]) => repositoryFile.test(name))
+    return this.#sign(this.catalog!, [...(await this.listed(this.catalog!)).slice(0, -1), ...added], crypto)
+  }
+
+  async #sign(
+    content: Omit<CatalogContent, 'serial' | 'list'>,
+    files: readonly RepositoryFile[],
+    crypto: Crypto,
+  ): Promise<Catalog> {
+    const unique = [...new Map(files)]
+    const text = JSON.stringify(layers.flatMap((layer) => unique.filter(([name]) => name.startsWith(layer))))
     const list = [`lists/${sha256(text)}`, text.length] as const
     await writeDurably(join(this.path, list[0]), text, 0o400)
     const catalog = signCatalog({ ...content, serial: (this.catalog?.serial ?? 0) + 1, list }, crypto)
     await this.#adopt(catalog)
-    await this.removeUnlisted()
     return catalog
+  }
+
+  /** The packs of a slim repository that are only elsewhere. */
+  async absent(): Promise<readonly RepositoryFile[]> {
+    if (!this.notes.isSlim || this.catalog === undefined) return []
+    const here = new Map(await this.present())
+    const listed = await this.listed(this.catalog)
+    return listed.filter(([name]) => isPack(name) && !here.has(name) && !this.forgotten.has(name))
+  }
+
+  /** Deletes packs that are known to be elsewhere. */
+  async drop(names: readonly string[]): Promise<void> {
+    if (!this.notes.isSlim) await this.note({ isSlim: true })
+    for (const name of names) await rm(join(this.path, name), { force: true })
+    await this.present()
   }
 
   /**
    * Fetches what is missing of a catalog, and adopts it.
    * @param isThorough also reads the files that are there
    * @param isPartial goes on without packs that no source has, and then adopts nothing
+   * @param isSlim fetches no packs
    * @param reserve throws unless so many bytes may be written
    */
   async fill(
@@ -152,11 +192,13 @@ export class Repository {
     {
       isThorough,
       isPartial = false,
+      isSlim = false,
       reserve,
       signal,
     }: {
       isThorough: boolean
       isPartial?: boolean
+      isSlim?: boolean
       reserve: (bytes: number) => Promise<void>
       signal: AbortSignal
     },
@@ -167,13 +209,15 @@ export class Repository {
       await this.#fetch(catalog.list, catalog, sources, signal)
     }
     const missing: RepositoryFile[] = []
+    const left: string[] = []
     const listed = (await this.listed(catalog)).slice(0, -1)
     for (const [name] of listed) this.#sizes.delete(name)
     const sizes = new Map(await this.present())
     for (const [name, bytes] of listed) {
       signal.throwIfAborted()
-      if (sizes.get(name) !== bytes || (isThorough && !(await this.isIntact(name, catalog))))
-        missing.push([name, bytes])
+      if (sizes.get(name) === bytes && (!isThorough || (await this.isIntact(name, catalog)))) continue
+      if (isSlim && isPack(name)) left.push(name)
+      else missing.push([name, bytes])
     }
     if (missing.length > 0) await reserve(bytesOf(missing))
     const errors: unknown[] = []
@@ -184,7 +228,7 @@ export class Repository {
       await reserve(file[1])
         .then(() => this.#fetch(file, catalog, sources, signal))
         .catch((error: unknown) => {
-          const isLostPack = file[0].startsWith('data/') && isLostFile(faultOf(error))
+          const isLostPack = isPack(file[0]) && isLostFile(faultOf(error))
           if (!isPartial || !isLostPack || ++lost > lostPacksMax) errors.push(error)
         })
     }
@@ -192,13 +236,15 @@ export class Repository {
       for await (const _ of ahead(filesAtOnce, fetch)(missing.filter(([name]) => name.startsWith(layer))));
     if (errors.length > 0) throw errors[0]
     if (lost > 0) return
+    if (left.length > 0) await this.drop(left.filter((name) => sizes.has(name)))
     if (isThorough || catalog.signed !== this.catalog?.signed) await this.#adopt(catalog)
+    if (!isSlim && this.notes.isSlim) await this.note({ isSlim: false })
     if (isThorough) await this.note({ isSuspect: false, isDamaged: false })
   }
 
-  /** Stores one file of a catalog that is still to be adopted. */
-  add(file: RepositoryFile, catalog: Catalog, source: FileSource, signal: AbortSignal): Promise<void> {
-    return this.#fetch(file, catalog, [source], signal)
+  /** Stores one file of a catalog that is still to be adopted, or an absent pack. */
+  add(file: RepositoryFile, catalog: Catalog, sources: readonly FileSource[], signal: AbortSignal): Promise<void> {
+    return this.#fetch(file, catalog, sources, signal)
   }
 
   /** On a holder: a file stays for a week after the owner has dropped it, so that an owner cannot erase its history quickly. */
@@ -249,8 +295,8 @@ export class Repository {
     signal: AbortSignal,
   ): Promise<void> {
     const [path, temporary] = [join(this.path, name), join(this.path, 'incoming', basename(name))]
-    for (const each of [path, temporary]) await mkdir(dirname(each), { recursive: true, mode: 0o700 })
     const write = async (source: FileSource): Promise<void> => {
+      for (const each of [path, temporary]) await mkdir(dirname(each), { recursive: true, mode: 0o700 })
       await using file = await open(temporary, 'w', 0o600)
       const hash = createHash('sha256')
       let left = bytes
@@ -302,6 +348,10 @@ export function hashOf(name: string, { config }: Catalog): string {
   return name === 'config' ? config : basename(name)
 }
 
-function bytesOf(files: readonly RepositoryFile[]): number {
+export function isPack(name: string): boolean {
+  return name.startsWith('data/')
+}
+
+export function bytesOf(files: readonly RepositoryFile[]): number {
   return files.reduce((sum, [, bytes]) => sum + bytes, 0)
 }

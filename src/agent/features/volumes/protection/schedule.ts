@@ -185,7 +185,12 @@ export class Schedule {
     // The repository is then verified and repaired before its next use.
     if (isLostFile(fault) || fault.detail.startsWith('restic'))
       await locks
-        .hold([name], signal, async () => taker.current(name)?.note({ isSuspect: true }))
+        .hold([name], signal, async () => {
+          const repository = taker.current(name)
+          // Its packs are gone with the places that had them, so the next backup must not build on them.
+          if (repository?.notes.isSlim && isLostFile(fault)) await taker.abandon(repository, failure(fault.detail))
+          else await repository?.note({ isSuspect: true })
+        })
         .catch(() => undefined)
   }
 }

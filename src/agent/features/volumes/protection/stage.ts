@@ -1,12 +1,13 @@
 import { dirname } from 'node:path'
 import { directoryOf, type S3Credentials } from '../../../../core/model/volumes.ts'
 import { failure, faultOf, spaceAt, watched, type Work } from '../work.ts'
+import { absentPacks } from './absent-packs.ts'
 import { type Catalog, readCatalog, requireCatalog } from './catalog.ts'
 import type { Copies } from './copies.ts'
 import type { Messages } from './messages.ts'
 import type { Parts } from './parts.ts'
-import { isLostFile } from './repository.ts'
-import { urgentFree } from './store.ts'
+import { isLostFile, type Repository } from './repository.ts'
+import { isOutOfRoom, urgentFree } from './store.ts'
 
 const roomCheckMs = 1_000
 /** Each fetches only what the one before has not. */
@@ -19,7 +20,7 @@ export async function stage(
   { path, isFinal, ...body }: Messages['stage'][0],
   work: Work,
 ): Promise<null> {
-  const { peers, directories, unseal, time, crypto } = parts
+  const { peers, store, directories, unseal, time, crypto } = parts
   let catalog = requireCatalog(body.catalog, crypto)
   const snapshot = catalog.snapshots.find(({ id }) => id === body.snapshot)
   if (snapshot === undefined) throw failure('the catalog does not name the backup')
@@ -30,12 +31,21 @@ export async function stage(
     : undefined
   const restore = async (care: { isThorough?: boolean; isPartial?: boolean }): Promise<void> => {
     work.report(`copying ${catalog.claim} to ${peers.own?.name}`)
-    const repository = await copies.complete(catalog, work, { need: 'urgent', credentials, ...care })
+    const complete = (isSlim?: true): Promise<Repository> =>
+      copies.complete(catalog, work, { need: 'urgent', credentials, isSlim, ...care })
+    // Without room for both the backup and the data, the packs are fetched as restic reads them.
+    const lacking = Math.max(0, snapshot.bytes - (store.find(catalog.id)?.bytes ?? 0))
+    const repository = await (lacking > 0 && (await store.room('urgent')) < lacking + snapshot.bytes
+      ? complete(true)
+      : complete().catch((error: unknown) => (isOutOfRoom(faultOf(error)) ? complete(true) : Promise.reject(error))))
+    const absent = repository.notes.isSlim
+      ? absentPacks(repository, copies.sourcesOf(catalog, work, credentials), work.signal)
+      : undefined
     work.report(`restoring ${catalog.claim} on ${peers.own?.name}`)
     await watched(
       { time, everyMs: roomCheckMs, signal: work.signal },
       () => requireRoom(parts, path),
-      (signal) => directories.stage(path, { path: repository.path, password }, snapshot, isFinal, signal),
+      (signal) => directories.stage(path, { path: repository.path, password, absent }, snapshot, isFinal, signal),
     )
   }
   // The owner goes on taking backups, and each deletes files that the previous catalog names.

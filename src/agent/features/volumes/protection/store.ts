@@ -13,7 +13,7 @@ import { Repository } from './repository.ts'
 
 export const repositoriesMax = 2_000
 const clockSavedEverySeconds = 600
-const noRoom = 'no room for volume backups'
+export const noRoom = 'no room for volume backups'
 
 interface StoreInit extends Uses<'root' | 'crypto' | 'now'> {
   readonly settings: VolumeSettings

@@ -22,6 +22,8 @@ export interface Copy {
   readonly holder?: NodeId
   /** A restore may still try it, but it protects nothing. */
   readonly isDamaged?: boolean | undefined
+  /** It counts as damaged only because its packs are elsewhere. */
+  readonly isSlim?: boolean | undefined
   /** Like an off-site copy, it is no evidence that its owner had the volume. */
   readonly isImported?: boolean | undefined
   readonly offsite?: Report['repositories'][number]['offsite']
@@ -101,10 +103,10 @@ export class Surveyor {
     const before = this.last?.copies.filter(({ holder }) => holder === peer.id) ?? []
     const known = [...store.all, ...before].map(({ catalog }) => catalog)
     const copies: Copy[] = []
-    for (const { id, serial, offsite, isDamaged, isImported } of repositories) {
+    for (const { id, serial, ...state } of repositories) {
       const catalog =
         known.find((one) => one?.id === id && one.serial === serial) ?? readCatalog(await fetch(id), crypto)
-      if (catalog) copies.push({ catalog, place: peer.name, holder: peer.id, offsite, isDamaged, isImported })
+      if (catalog) copies.push({ catalog, place: peer.name, holder: peer.id, ...state })
     }
     return {
       nodes: [{ ...peer, spareBytes }],
@@ -125,8 +127,9 @@ export function backupOf(
 /** The newest first. */
 export function backupsOf(copies: readonly Copy[]): readonly VolumeBackup[] {
   const found = new Map<string, VolumeBackup>()
-  for (const { catalog, place, isDamaged, offsite = {} } of copies) {
+  for (const { catalog, place, isDamaged, isSlim, offsite = {} } of copies) {
     const all = backupsIn(catalog)
+    const own = isSlim ? [] : [isDamaged ? `${place} (damaged)` : place]
     const lastSent = Object.entries(offsite).map(
       ([kind, sentAt]) => [kind, all.findIndex(({ takenAt }) => takenAt === sentAt)] as const,
     )
@@ -134,7 +137,7 @@ export function backupsOf(copies: readonly Copy[]): readonly VolumeBackup[] {
       const key = catalog.id + snapshot.id
       const outside = lastSent.flatMap(([kind, last]) => (at <= last ? kind : []))
       const places = [
-        ...new Set([...(found.get(key)?.places ?? []), isDamaged ? `${place} (damaged)` : place, ...outside]),
+        ...new Set([...(found.get(key)?.places ?? []), ...own, ...outside]),
       ].toSorted()
       found.set(key, { ...backupOf(catalog, snapshot), places })
     }

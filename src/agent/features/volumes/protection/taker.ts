@@ -9,6 +9,7 @@ import type { LocalVolume, OpenRepository, SnapshotJob } from '../../../../core/
 import { exists, syncPath } from '../../../../system/files.ts'
 import { sha256 } from '../../../../system/sha256.ts'
 import { failure, faultOf, watched, type Work } from '../work.ts'
+import { absentPacks } from './absent-packs.ts'
 import { type Catalog, repositoryId, type Snapshot } from './catalog.ts'
 import { sealSettings } from './claim-settings.ts'
 import type { Copies } from './copies.ts'
@@ -18,6 +19,8 @@ import type { Orders } from './orders.ts'
 import type { Parts } from './parts.ts'
 import { Passes, type Purpose, writebackSeconds } from './passes.ts'
 import { isLostFile, type Repository } from './repository.ts'
+import type { Spill } from './spill.ts'
+import { isOutOfRoom } from './store.ts'
 
 const roomCheckMs = 1_000
 /** A move can stream instead, and does so unless there is room for the packs in flight. */
@@ -35,11 +38,13 @@ export class Taker {
   readonly #copies: Copies
   readonly #orders: Orders
   readonly #hooks: Hooks
+  readonly #spill: Spill
   readonly #caughtUp: Promise<unknown>
   /** The second at which a move began to read a volume. */
   readonly #draftedAt = new Map<string, number>()
 
-  constructor(parts: Parts, copies: Copies, orders: Orders) {
+  constructor(parts: Parts, copies: Copies, orders: Orders, spill: Spill) {
+    this.#spill = spill
     this.#parts = parts
     this.#copies = copies
     this.#orders = orders
@@ -79,6 +84,19 @@ export class Taker {
 
   /** Takes snapshots of these volumes, all of one moment. After a failure, the backups are as they were. */
   async take(volumes: readonly LocalVolume[], purpose: Purpose, work: Work): Promise<readonly Taken[]> {
+    if (volumes.some(({ name }) => this.current(name)?.notes.isSlim)) return this.#take(volumes, purpose, work, true)
+    try {
+      return await this.#take(volumes, purpose, work, false)
+    } catch (error) {
+      // A move sends the files straight to its target instead.
+      const isBackup = purpose === 'scheduled' || purpose === 'requested'
+      if (!isBackup || !isOutOfRoom(faultOf(error)) || !(await this.#spill.isPossible(volumes))) throw error
+      return this.#take(volumes, purpose, work, true)
+    }
+  }
+
+  /** @param spills the packs go to other places as they are written */
+  async #take(volumes: readonly LocalVolume[], purpose: Purpose, work: Work, spills: boolean): Promise<readonly Taken[]> {
     const { store, tools, time, directories, signal: stopped } = this.#parts
     const need = purpose === 'draft' || purpose === 'final' ? 'urgent' : 'routine'
     const repositories: Repository[] = []
@@ -87,7 +105,7 @@ export class Taker {
     work.report(`backing up ${volumes.map(({ claim }) => claim).join(', ')}`)
     await this.#caughtUp
     for (const { name } of volumes) await store.replaceOthers(name, this.current(name)?.id)
-    await store.reserve(marginBytes[need], need)
+    if (!spills) await store.reserve(marginBytes[need], need)
     for (const volume of volumes) {
       const directory = directories.onDisk(purpose === 'final' ? 'held' : 'live', volume.path)
       if (!(await exists(directory))) throw failure(`the data of ${volume.claim} is not on this disk`)
@@ -99,11 +117,13 @@ export class Taker {
       repositories.push(repository)
       lastOrders.push(await this.#orders.last(volume, work.signal))
       const parent = (await this.#mayTrustTimes(volume, directory, purpose, last)) ? last?.id : undefined
-      jobs.push({ repository: await this.open(repository), directory, parent })
+      const opened = spills ? await this.#openToSpill(repository, work) : await this.open(repository)
+      jobs.push({ repository: opened, directory, parent })
     }
+    if (spills) await store.reserve(0, 'urgent')
     const checkRoom = async (): Promise<void> => {
       for (const repository of repositories) await repository.present()
-      await store.reserve(marginBytes[need], need)
+      if (!spills) await store.reserve(marginBytes[need], need)
     }
     try {
       const pass = await watched({ time, everyMs: roomCheckMs, signal: work.signal }, checkRoom, (signal) =>
@@ -147,13 +167,32 @@ export class Taker {
     }
   }
 
+  async #openToSpill(repository: Repository, work: Work): Promise<OpenRepository> {
+    const opened = { ...(await this.open(repository)), absent: this.#spill.packsOf(repository, work) }
+    if (!repository.notes.isSlim) await this.#parts.tools.keepListings(opened, work.signal)
+    await opened.absent.makeRoom()
+    return opened
+  }
+
+  /** For a run that reads packs. */
+  async #openWhole(repository: Repository, work: Work): Promise<OpenRepository> {
+    const opened = await this.open(repository)
+    if (!repository.notes.isSlim) return opened
+    const sources = this.#copies.sourcesOf(repository.catalog!, work)
+    return { ...opened, absent: absentPacks(repository, sources, work.signal) }
+  }
+
   /** Forgets the backups that have expired, and frees their space. @param dropped one more to forget */
-  async prune(repository: Repository, { signal }: Work, dropped?: Snapshot): Promise<void> {
+  async prune(repository: Repository, work: Work, dropped?: Snapshot): Promise<void> {
     const { tools, store } = this.#parts
+    const { signal } = work
+    // Repacking reads packs, which a bucket may not allow.
+    const canRepack = !repository.notes.isSlim || this.#copies.isHeld(repository)
     await tools.idle(repository.path, signal)
     await this.#publish(repository, { dropped })
     await repository.note({ isPruning: true })
-    await tools.prune(await this.open(repository), (await store.room('urgent')) / 2, signal)
+    const spareBytes = canRepack ? (await store.room('urgent')) / 2 : 0
+    await tools.prune(await this.#openWhole(repository, work), spareBytes, signal)
     await this.#endPruning(repository)
   }
 
@@ -182,7 +221,7 @@ export class Taker {
     } catch (error) {
       work.signal.throwIfAborted()
       if (repository.notes.isPruning) {
-        const damage = await this.#parts.tools.check(await this.open(repository), work.signal)
+        const damage = await this.#parts.tools.check(await this.#openWhole(repository, work), work.signal)
         await (damage === undefined
           ? this.#endPruning(repository)
           : this.abandon(repository, failure(damage)))
