@@ -210,7 +210,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   volumes: {
     paths: [feature('volumes'), 'src/adapters/volumes/**', 'src/{client,cli/commands}/volume*.ts'],
-    parts: ['lab-volumes'],
+    parts: ['lab-volumes', 'lab-large-volume'],
   },
   operations: {
     paths: ['src/agent/operations/**', 'simulations/sequences/**'],

@@ -8,7 +8,7 @@ import { readSections, usedBytes } from '../../model/pe.ts'
 import { ukiHeadBytes } from '../../model/uki.ts'
 import { editRecipes, recipesSection } from '../../netboot/entry-recipes.ts'
 import { writeAll } from '../inject.ts'
-import { fileOf, type InstallMedia, openMedia, paddedConfig } from '../media.ts'
+import { configFor, fileOf, type InstallMedia, openMedia, paddedConfig } from '../media.ts'
 import { signBytes, type SigningKey } from '../signing.ts'
 import { blankArguments, blankKey, keyText, unusable } from './header.ts'
 import { digestOf, resizeManifest, saltAgain, withVersion } from './other-version.ts'
@@ -36,7 +36,8 @@ const flushBytes = 32 * 2 ** 20
  * system is rewritten. A failure leaves the previous ISO. Throws ERR_BASE_IMAGE, ERR_IMAGE_CONFIG_SIZE.
  */
 export async function writeOwnerIso(base: OpenBase, output: string, owner: Owner): Promise<ImageManifest> {
-  const config = paddedConfig(owner.config, mediaConfigBytes)
+  // One that is too long is refused before the copy.
+  paddedConfig(owner.config, mediaConfigBytes)
   return replaceFile(output, async (part) => {
     // A leftover file would keep its permissions.
     await rm(part, { force: true })
@@ -50,7 +51,7 @@ export async function writeOwnerIso(base: OpenBase, output: string, owner: Owner
     const files = {
       [imageFiles.manifest]: encoded,
       [imageFiles.signature]: signBytes(encoded, owner.key),
-      [imageFiles.config]: config,
+      [imageFiles.config]: paddedConfig(configFor(media, owner.config), mediaConfigBytes),
     }
     for (const [name, content] of Object.entries(files)) {
       const { offset, bytes } = fileOf(openMedia(part), name)

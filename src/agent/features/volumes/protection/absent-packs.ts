@@ -1,9 +1,11 @@
+import { join } from 'node:path'
 import type { AbsentPacks } from '../../../../core/model/volumes.ts'
-import type { RepositoryFile } from './catalog.ts'
+import { exists } from '../../../../system/files.ts'
+import { Locks } from '../work.ts'
 import type { FileSource, Repository } from './repository.ts'
 
 /** restic reads two packs at a time, some of them in several parts. */
-const broughtMax = 4
+const broughtMax = 3
 
 /** Fetches the packs of a slim repository as they are read, and deletes them again. */
 export function absentPacks(
@@ -12,26 +14,21 @@ export function absentPacks(
   signal: AbortSignal,
   makeRoom: AbsentPacks['makeRoom'] = async () => undefined,
 ): AbsentPacks {
-  const brought = new Map<string, Promise<void>>()
+  const [brought, locks] = [[] as string[], new Locks()]
   let known: ReadonlyMap<string, number> = new Map()
   const list = async (): Promise<ReadonlyMap<string, number>> => new Map(await repository.absent())
-  const fetch = async (name: string): Promise<void> => {
-    if (!known.has(name)) known = await list()
-    const bytes = known.get(name)
-    if (bytes === undefined) return
-    await repository.add([name, bytes] satisfies RepositoryFile, repository.catalog!, sources, signal)
-    const old = [...brought.keys()].slice(0, -broughtMax).filter((one) => known.has(one) && one !== name)
-    for (const one of old) brought.delete(one)
-    if (old.length > 0) await repository.drop(old)
-  }
   return {
     list,
     makeRoom,
     forget: (name) => void repository.forgotten.add(name),
-    async bring(name) {
-      const running = brought.get(name) ?? fetch(name)
-      brought.set(name, running)
-      await running
-    },
+    bring: (name) =>
+      locks.hold([name], signal, async () => {
+        if (await exists(join(repository.path, name))) return
+        if (!known.has(name)) known = await list()
+        const bytes = known.get(name)
+        if (bytes === undefined) return
+        await repository.add([name, bytes], repository.catalog!, sources, signal)
+        if (brought.push(name) > broughtMax) await repository.drop([brought.shift()!])
+      }),
   }
 }

@@ -1,0 +1,89 @@
+// Proves that a volume which takes 60% of its disk is backed up, and comes back on a disk of the same size. Needs root.
+import { createHash, randomBytes } from 'node:crypto'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect } from 'vitest'
+import type { VolumeItem, VolumeList } from '../../src/api/site-resources.ts'
+import { defaultStorage, storeDirectory } from '../../src/core/model/volumes.ts'
+import type { Lab } from '../../src/lab/lab.ts'
+import { hostOf, labHome } from '../../src/lab/state.ts'
+import { reapAfterThisProcess } from '../support/reaper.ts'
+import { realK3s } from '../support/site.ts'
+import * as database from './application/database.ts'
+import { settled } from './support/disasters.ts'
+import { inOrder } from './support/scenarios.ts'
+import { createVolumeSite } from './support/volumes.ts'
+
+const [diskMegabytes, photos, photoBytes] = [600, 18, 20 * 2 ** 20]
+
+describe.each([
+  ['other nodes', 3],
+  ['an off-site directory', 1],
+])('with %s', (_, nodes) => {
+  const name = `large-${nodes}`
+  const step = inOrder()
+  let lab: Lab
+  let dismiss = (): void => undefined
+  let written = ''
+
+  /** Gives a host one small disk for its volumes and their backups. */
+  const shrink = (host: string): Promise<string> => {
+    const { root } = hostOf(lab.state, host)
+    const script = `mkdir -p small; mount -t tmpfs -o size=${diskMegabytes}m small small
+for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path"; done`
+    return database.succeed(lab, ['sh', '-ec', `cd ${root}; ${script}`, '', defaultStorage, storeDirectory], '', host)
+  }
+  const volume = async (): Promise<VolumeItem> => {
+    const { items } = JSON.parse(await database.succeed(lab, ['muster', 'volume', 'list', '-o', 'json'])) as VolumeList
+    return items.find(({ claim, state }) => claim === database.claim && state !== 'set-aside')!
+  }
+  /** The files as the volume's host sees them. */
+  const files = async (): Promise<readonly string[]> => {
+    const { node, path } = await volume()
+    const { init, root } = hostOf(lab.state, node)
+    const directory = join(`/proc/${init.pid}/root`, root, path, 'photos')
+    mkdirSync(directory, { recursive: true })
+    return Array.from({ length: photos }, (_one, at) => join(directory, `${at}`))
+  }
+  const digest = async (): Promise<string> =>
+    (await files()).reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256')).digest('hex')
+
+  beforeAll(async () => {
+    dismiss = reapAfterThisProcess(labHome.directoryOf(name))
+    lab = await createVolumeSite(name, nodes, realK3s, '  backup: {directory: /share}\n')
+    for (const host of lab.hosts) mkdirSync(join(host.root, 'share'))
+  })
+  afterAll(async () => {
+    await lab?.down()
+    dismiss()
+  })
+
+  step('it is backed up, and again after a change', async () => {
+    await settled(lab, database.hostsOn(lab), nodes)
+    for (const host of database.hostsOn(lab)) await shrink(host)
+    await database.startDatabase(lab)
+    for (const file of await files()) writeFileSync(file, randomBytes(photoBytes))
+    await database.backUp(lab)
+    writeFileSync((await files())[0]!, randomBytes(photoBytes))
+    written = await digest()
+    const { places } = await database.backUp(lab)
+    const others = database.hostsOn(lab).filter((host) => host !== database.databaseHost(lab))
+    expect(places.filter((place) => place !== 'directory')).toEqual(others)
+    expect((await volume()).protection).toBe(nodes > 1 ? 'protected' : 'local')
+  })
+
+  step('it is restored, although the data and its backup do not fit together', async () => {
+    if (nodes > 1) {
+      await lab.cutPower(database.databaseHost(lab))
+      await lab.add()
+      const spare = lab.hosts.at(-1)!.name
+      await expect.poll(() => database.succeed(lab, ['kubectl', 'get', 'nodes']), { timeout: 120_000, interval: 2_000 }).toMatch(new RegExp(`${spare} +Ready`))
+      await shrink(spare)
+      await database.keepsRows(lab, () => database.signed(lab, 'volume', 'move', database.claim, '--to', spare, '--force'))
+    } else {
+      for (const file of await files()) rmSync(file)
+      await database.keepsRows(lab, () => database.signed(lab, 'volume', 'restore', database.claim))
+    }
+    expect(await digest()).toBe(written)
+  })
+})
