@@ -1,4 +1,5 @@
 import { readOperatorKey } from '../../src/components/keys.ts'
+import { persistRetryMs } from '../../src/agent/event-loop.ts'
 import { errorText } from '../../src/errors/index.ts'
 import { type Beliefs, type Change, demand, differences, fresh, minus, plus, unknown, Violation } from './beliefs.ts'
 import { observeNode, observeSite, secretsIn } from './observe.ts'
@@ -204,6 +205,7 @@ export class Owner {
       readOnlyPaths.clear()
       this.site.lan.isolate(undefined)
       this.site.tell(`${on.name} is repaired`)
+      await sleep(persistRetryMs)
     }
     let output = await typed
     await freed

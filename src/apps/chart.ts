@@ -21,6 +21,11 @@ export function chartOf(name: string, appVersion: string, objects: readonly Rend
   ])
 }
 
+/** Whether `chartOf` has made this archive, so that it reads no values. */
+export function hasOnlyManifests(archive: Uint8Array): boolean {
+  return gunzipSync(archive).includes(template)
+}
+
 /** A chart that installs these objects. They are in a subchart, of which Helm's record of 1 MiB keeps no copy. */
 export function literalChart(metadata: Fields, objects: readonly Rendered[], more: readonly File[]): Buffer {
   const name = 'muster-objects'

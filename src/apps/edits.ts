@@ -1,7 +1,8 @@
 import { fieldsOf } from '../core/model/json.ts'
 import { sameData } from '../core/model/same-data.ts'
+import { sha256 } from '../system/sha256.ts'
 import { isHook, isTest, objectOf, type Rendered, titleOf, withFields } from './objects.ts'
-import { containersOf } from './pod-needs.ts'
+import { containersOf, secretsIn } from './pod-needs.ts'
 import { type AppImage, refused } from './release.ts'
 
 // All that muster changes in what Helm has rendered. docs/reference/applications.md lists it for users.
@@ -10,9 +11,13 @@ export interface EditRules {
   readonly namespace: string
   readonly images: readonly Pick<AppImage, 'name' | 'digest'>[]
   readonly isTested: boolean
+  /** A keyed digest of each Secret that the site has for the application. */
+  readonly secretDigests?: Readonly<Record<string, string>> | undefined
 }
 
 export const keepAnnotation = 'helm.sh/resource-policy'
+
+const secretsAnnotation = 'muster.dev/secrets'
 
 /** Deleting one of these deletes data. */
 const dataKinds = new Set([
@@ -22,7 +27,7 @@ const dataKinds = new Set([
   'CustomResourceDefinition',
 ])
 
-/** Pins the images of one part, and keeps Helm from deleting data. Throws ERR_APP_REFUSED. */
+/** Pins the images and the Secrets of one part, and keeps Helm from deleting data. Throws ERR_APP_REFUSED. */
 export function edited(objects: readonly Rendered[], rules: EditRules): readonly Rendered[] {
   const precious = new Set(preciousIn(objects))
   const texts = objects.flatMap((each) => (isTest(each) ? [] : mentionsIn(each))).join('\n')
@@ -39,8 +44,18 @@ export function edited(objects: readonly Rendered[], rules: EditRules): readonly
           whenDeleted: 'Retain',
           whenScaled: 'Retain',
         })
+      const used = secretsDigest(object, rules)
+      if (used !== undefined)
+        fields = withFields(fields, ['spec', 'template', 'metadata', 'annotations'], { [secretsAnnotation]: used })
       return sameData(fields, object.fields) ? object : objectOf(fields)
     })
+}
+
+/** Pods read a Secret when they start. With this in their template, a new value replaces them, and so does a rollback. */
+function secretsDigest(object: Rendered, { namespace, secretDigests = {} }: EditRules): string | undefined {
+  const isRolled = object.apiVersion.startsWith('apps/') && (object.namespace || namespace) === namespace
+  const used = isRolled ? [...new Set(secretsIn(object))].filter((name) => Object.hasOwn(secretDigests, name)) : []
+  return used.length === 0 ? undefined : sha256(used.toSorted().map((name) => secretDigests[name]).join()).slice(0, 16)
 }
 
 /** The objects of a part that are never deleted. A generated password must outlive the volume that was made with it. */

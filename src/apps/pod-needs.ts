@@ -79,11 +79,16 @@ function phrasesOf(path: string, value: unknown): readonly string[] {
 
 /** The Secrets without which the object's pods cannot start. */
 export function requiredSecrets(object: Rendered): readonly string[] {
+  return secretsIn(object, 'required')
+}
+
+/** The Secrets that the object's pods get as variables or files. */
+export function secretsIn(object: Rendered, which: 'required' | 'all' = 'all'): readonly string[] {
   return podsOf(object)
     .flatMap((pod) => fieldsBelow(pod))
     .flatMap(([path, value]) => {
       const { name, secretName, optional } = fieldsOf(value)
-      if (!/(\.secretKeyRef|\]\.secretRef|\]\.secret)$/.test(path) || optional === true) return []
+      if (!/(\.secretKeyRef|\]\.secretRef|\]\.secret)$/.test(path) || (which === 'required' && optional === true)) return []
       return textOf(name ?? secretName) ?? []
     })
 }

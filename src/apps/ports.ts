@@ -71,6 +71,8 @@ export interface PartRequest {
   readonly values: string
   /** Sealed. A chart may look them up. */
   readonly secrets: string
+  /** As in `EditRules`. */
+  readonly secretDigests?: Readonly<Record<string, string>>
   /** Goes back to the revision that last had this release and these values, if Helm still has it. */
   readonly isRollback: boolean
 }

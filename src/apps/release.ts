@@ -140,6 +140,15 @@ const index: Codec<AppIndex> = struct({
 })
 const signedIndex = struct({ index, signer: hashCodec, signature: signatureCodec })
 
+/** Throws ERR_APP_REFUSED, with the field and its limit, for an index that no node would read. */
+export function requireWithinLimits(draft: AppIndex): void {
+  try {
+    index.read(draft, 'release')
+  } catch (error) {
+    throw refused(`it exceeds a limit: ${messageOf(error)}`)
+  }
+}
+
 /** Reads a release, and checks that the key it names has signed it. The caller decides whether to trust that key. */
 export async function readRelease(
   id: Hash,

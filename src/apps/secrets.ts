@@ -1,7 +1,8 @@
-import { hkdfSync } from 'node:crypto'
+import { createHmac, hkdfSync } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
 import { bech32 } from '@scure/base'
 import { armor, Decrypter, Encrypter, identityToRecipient } from 'age-encryption'
+import { canonicalJson } from '../core/model/json.ts'
 import { orElse } from '../core/model/or-else.ts'
 import { refused } from './release.ts'
 
@@ -67,6 +68,11 @@ export async function openSecrets(sealed: string, keys: readonly string[]): Prom
       "the key that opens its secrets is missing. It is the site folder's secrets/apps.key, which `muster app apply` passes on, but not a stick",
     )
   }
+}
+
+/** They show on pods. Without the key, nobody can try passwords against one. */
+export function secretDigests(secrets: AppSecrets, key: string): Record<string, string> {
+  return mapValues(secrets, ({ data }) => createHmac('sha256', key).update(canonicalJson(data)).digest('hex'))
 }
 
 /** Hiding a shorter value would garble the text, and so reveal it. */

@@ -163,7 +163,7 @@ export function statusText(status: StatusResource, view: TableView): string {
   const { assignment, plan, now } = status
   const ready = runsApplications(status.conditions)
   const facts: readonly (readonly [string, string])[] = [
-    ['Node', `${status.hostname} (${status.nodeId}), muster ${status.version}`],
+    ['Node', `${assignment?.name ?? status.hostname} (${status.nodeId}), muster ${status.version}`],
     ['Phase', `${status.phase}${ready ? ', ready' : ''}${status.note === '' ? '' : `: ${status.note}`}`],
     [
       'Role',

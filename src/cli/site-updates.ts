@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import { hasCluster, networkOfFolder } from '../client/folder/cluster.ts'
-import { isTokenOf, voucherIn, withNewerVoucher } from '../client/folder/config.ts'
+import { isTokenOf, saveSettings, voucherIn, withNewerVoucher } from '../client/folder/config.ts'
 import { configDigests, noteSeen } from '../client/folder/seen.ts'
 import { layout, type SiteFolder } from '../client/folder/site-folder.ts'
 import {
@@ -11,6 +11,7 @@ import {
   writePending,
 } from '../client/folder/tokens.ts'
 import { updateFolder } from '../client/folder/update.ts'
+import { settingDigest, valueAt } from '../client/spec-changes.ts'
 import { joinOnly, withoutJoinDelay } from '../config/index.ts'
 import { messageOf, MusterError, usage } from '../errors/index.ts'
 import { clientOf, optionsOf } from './agent-access.ts'
@@ -49,6 +50,21 @@ export async function updateSite(invocation: Invocation, site: SiteFolder): Prom
       `warning: the token in this folder may be out of date, until \`muster status\` succeeds here.${reason}`,
     )
   }
+}
+
+/** Writes cluster settings that a command has changed to site.yaml, or the next `config apply` would take them back. */
+export async function followSettings(invocation: Invocation, site: SiteFolder, keys: readonly string[]): Promise<void> {
+  const { stderr } = invocation.terminal
+  const { networkId, spec, ordered } = await (await clientOf(invocation)).spec(optionsOf(invocation))
+  if (networkId !== networkOfFolder(site)) return
+  const wanted = ordered?.spec ?? spec
+  if (!(await saveSettings(site, wanted, keys)))
+    return void stderr.write(
+      `warning: ${layout.config} does not have the change, because it is invalid, or its token or keys of Kairos set ${keys.join(', ')}\n`,
+    )
+  const digests = keys.map((key) => settingDigest(key, valueAt(wanted, key)))
+  await noteSeen(site, 'spec', digests)
+  stderr.write(`${layout.config} has the change too.\n`)
 }
 
 /** The site's configuration as the folder would have it. This copy has seen it now. */

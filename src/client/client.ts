@@ -78,6 +78,7 @@ import type {
   RolloutPreview,
   RolloutResult,
   SigningReview,
+  SettingsOptions,
   SpecOptions,
   SpecResult,
   StrategyOptions,
@@ -401,20 +402,20 @@ export class MusterClient {
     return readSiteConfig(this.#session(options))
   }
 
-  /** Validates the text of a shared configuration file, rolls it out, and waits for the end. */
-  async applyConfig(text: string, options: RolloutOptions = {}): Promise<RolloutResult> {
+  /** Validates the text of a shared configuration file, applies its cluster settings, rolls it out, and waits for the end. */
+  async applyConfig(text: string, options: RolloutOptions & SettingsOptions = {}): Promise<RolloutResult> {
     const { applyConfig } = await import('./rollout/config.ts')
     return applyConfig(this.#session(options), text, options)
   }
 
   /** Checks a configuration as `applyConfig` does, and changes nothing. Needs no key. */
-  async previewConfig(text: string, options: StrategyOptions = {}): Promise<ConfigPreview> {
+  async previewConfig(text: string, options: StrategyOptions & SettingsOptions = {}): Promise<ConfigPreview> {
     const { previewConfig } = await import('./rollout/config.ts')
     return previewConfig(this.#session(options), text, options)
   }
 
   /** Signs what `applyConfig` would, and returns it as the YAML of an encrypted Secret for Git. Changes nothing. */
-  async exportConfig(text: string, options: StrategyOptions = {}): Promise<string> {
+  async exportConfig(text: string, options: StrategyOptions & SettingsOptions = {}): Promise<string> {
     const { exportConfig } = await import('./rollout/config.ts')
     return exportConfig(this.#session(options), text, options)
   }

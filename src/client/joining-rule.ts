@@ -1,7 +1,9 @@
 import { bootstrapOf, specOf, tokenRule } from '../agent/token-config.ts'
 import { tokenPrimitives } from '../components/keys.ts'
 import { isVoucherOf } from '../components/vouchers.ts'
-import type { AgentConfig, Rule, RuleViolation } from '../config/index.ts'
+import type { AgentConfig, ConfigSource, Rule, RuleViolation } from '../config/index.ts'
+import { readConfig, siteFileOf } from '../config/index.ts'
+import { isStaticAddress } from '../config/site-file.ts'
 import { parsePrefix } from '../core/addresses/prefix.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
 import { parseToken } from '../core/token/text.ts'
@@ -22,6 +24,29 @@ export const joiningRule: Rule = (config) => {
     ...voucherFaults(config, parsed.token),
     ...addressFaults(config, parsed.token),
   ]
+}
+
+/** Refuses a static address in the file that several machines share. A file with a fixed hostname is that of one machine. */
+export function sharedAddressRule(sources: readonly ConfigSource[]): Rule {
+  return (config) => {
+    const parsed = parseToken(config.token ?? '', tokenPrimitives)
+    const bootstrap = parsed.ok ? bootstrapOf(config, parsed.token) : undefined
+    if (bootstrap === undefined || ('expect' in bootstrap && bootstrap.expect === 1)) return []
+    const suspects = [...config.machine.writeFiles.entries()].filter(
+      ([, { path, content = '' }]) => path.endsWith('.network') && isStaticAddress(content),
+    )
+    const file = suspects.length === 0 ? undefined : siteFileOf(sources)
+    const shared = file && readConfig([file], 'machine').config
+    if (shared === undefined || shared.hostname?.includes('{{') === false) return []
+    return suspects
+      .filter(([, { content }]) => shared.machine.writeFiles.some((each) => each.content === content))
+      .map(([at]) => ({
+        path: `write_files.${at}.content`,
+        message: 'every machine would get the same address, because the file matches a card by its name',
+        suggestion:
+          'Write one file for each machine, with `MACAddress=` under `[Match]`. If this configuration is for one machine alone, give it a fixed `hostname`.',
+      }))
+  }
 }
 
 function encryptionFaults(config: AgentConfig): readonly RuleViolation[] {

@@ -1,7 +1,8 @@
 import type { ClusterSpec } from '../core/model/spec.ts'
 import { closest } from '../config/suggest.ts'
-import { isObject } from '../core/model/json.ts'
+import { fieldsOf, isObject } from '../core/model/json.ts'
 import { usage } from '../errors/index.ts'
+import { sha256 } from '../system/sha256.ts'
 import { spanMs } from './input.ts'
 
 /** One key that differs between two specs. */
@@ -18,6 +19,27 @@ export function specChanges(from: unknown, to: unknown, prefix = ''): SpecChange
     return keys.flatMap((key) => specChanges(from[key], to[key], prefix === '' ? key : `${prefix}.${key}`))
   }
   return JSON.stringify(from) === JSON.stringify(to) ? [] : [{ key: prefix, from, to }]
+}
+
+export function valueAt(spec: ClusterSpec, key: string): unknown {
+  return key.split('.').reduce<unknown>((at, name) => fieldsOf(at)[name], spec)
+}
+
+/** Stands for one value of one setting, which may be a secret. */
+export function settingDigest(key: string, value: unknown): string {
+  return sha256(JSON.stringify([key, value ?? null]))
+}
+
+/** A spec with another one's values for these keys, as `specChanges` names them. */
+export function withValuesOf(spec: ClusterSpec, other: ClusterSpec, keys: readonly string[]): ClusterSpec {
+  const merged = (own: unknown, given: unknown, key: string): unknown => {
+    if (!isObject(own) || !isObject(given)) return keys.includes(key) ? given : own
+    const entries = Object.keys({ ...own, ...given }).map(
+      (name) => [name, merged(own[name], given[name], key === '' ? name : `${key}.${name}`)] as const,
+    )
+    return Object.fromEntries(entries.filter(([, value]) => value !== undefined))
+  }
+  return merged(spec, other, '') as ClusterSpec
 }
 
 /** `parse` of the package yaml. */

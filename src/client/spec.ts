@@ -16,7 +16,7 @@ import { hasCode, messageOf, MusterError } from '../errors/index.ts'
 import { persistentPaths, systemPaths } from '../os/model/layout.ts'
 import { newestSerial, specRequest } from './operator.ts'
 import { appliedWithinMs, conflict, requireOperator, type Session } from './session.ts'
-import { type SpecChange, specChanges, withSettings } from './spec-changes.ts'
+import { type SpecChange, specChanges, withSettings, withValuesOf } from './spec-changes.ts'
 import type { SpecOptions, SpecResult } from './types.ts'
 import { requireLevel } from './site-level.ts'
 
@@ -30,6 +30,11 @@ export function setSpec(
 ): Promise<SpecResult> {
   const read = (text: string, how?: { schema: 'failsafe' }): unknown => parse(text, how) as unknown
   return changeSpec(session, options, attemptsMax, (spec) => checkedSpec(withSettings(spec, settings, read)))
+}
+
+/** Gives the cluster the values that a spec has for these keys. */
+export function takeSettings(session: Session, from: ClusterSpec, keys: readonly string[]): Promise<SpecResult> {
+  return changeSpec(session, {}, attemptsMax, (spec) => checkedSpec(withValuesOf(spec, from, keys)))
 }
 
 /** @param path names the text in errors */

@@ -96,7 +96,10 @@ export type ClientEvent =
   | {
       readonly type: 'upload'
       readonly release: Release
-      readonly share: number /** The node downloads it from this registry instead. */
+      readonly share: number
+      /** What this computer has sent so far. */
+      readonly sentBytes?: number
+      /** The node downloads it from this registry instead. */
       readonly source?: string
     }
   /** What a restore, a recovery or a heal is waiting for. */
@@ -202,6 +205,14 @@ export interface RemoveResult extends ChangeResult {
   readonly silentMs: number | undefined
   /** How long it must be silent before it is removed. */
   readonly deadAfterMs: number
+}
+
+/** What a configuration may do to cluster-wide settings that have changed since the last one was applied. */
+export interface SettingsOptions {
+  /** Overwrite them. Default: refuse the file with ERR_SITE_SETTINGS. */
+  readonly force?: boolean | undefined
+  /** Overwrite only the values with these digests, which a site folder keeps. */
+  readonly knownSettings?: readonly string[] | undefined
 }
 
 /** Options of the calls that wait. */
@@ -401,7 +412,7 @@ export interface RolloutPreview extends Resource<'RolloutPreview'> {
 export interface ConfigPreview extends Resource<'ConfigPreview'> {
   /** What differs in the file, with secrets hidden. */
   readonly changes: readonly SiteChange[]
-  /** Cluster-wide settings that differ in the file, but change only with `setSpec`. */
+  /** The cluster-wide settings that change, from the values that the cluster has. */
   readonly settings: readonly SpecChange[]
   readonly items: readonly (Pick<RolloutItem, 'nodeId' | 'name' | 'role'> & {
     readonly consequence: 'restarts' | 'agent-restarts' | 'nothing' | 'left-out'

@@ -5,7 +5,7 @@ import { loginRule } from '../os/image/login-rule.ts'
 import { machineRule } from '../os/image/machine-rule.ts'
 import { installRule } from '../os/install/install-options.ts'
 import { mediaConfigBytes } from '../os/model/layout.ts'
-import { joiningRule } from './joining-rule.ts'
+import { joiningRule, sharedAddressRule } from './joining-rule.ts'
 
 /** What will apply a configuration. `either`: a machine with muster's image, or an agent on a system with its own accounts. */
 export type ConfigTarget = 'machine' | 'agent' | 'either'
@@ -44,6 +44,7 @@ export function validateConfig(
     target === 'agent' ? 'agent' : 'machine',
     [
       ...rules[target],
+      ...(target === 'agent' ? [] : [sharedAddressRule(sources)]),
       () => sources.flatMap((source) => [...sizeFaults(source), ...placeholdersIn(source.text)]),
       ...more,
     ],

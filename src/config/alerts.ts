@@ -26,6 +26,8 @@ export function readAlerts(
   const format = block.format ?? (webhook ? formatOf(webhook) : 'json')
   if (webhook && format === 'alertmanager')
     webhook.pathname = webhook.pathname.replace(/(\/api\/v[12]\/alerts)?\/?$/, '/api/v2/alerts')
+  if (webhook && format === 'slack' && isDiscord(webhook))
+    webhook.pathname = webhook.pathname.replace(/(\/slack)?\/?$/, '/slack')
   if (webhook && format === 'ntfy') webhook.pathname = webhook.pathname.replace(/\/+$/, '')
   if (webhook?.pathname === '/' && format === 'ntfy')
     statements.error('muster.alerts.webhook_url', 'names no topic', 'Write it as https://ntfy.sh/TOPIC.')
@@ -60,9 +62,14 @@ function urlAt(
   return undefined
 }
 
-function formatOf({ hostname, pathname }: URL): AlertFormat {
+/** Discord takes Slack's format at the webhook's path with `/slack`. */
+function isDiscord({ hostname, pathname }: URL): boolean {
+  return /(^|\.)discord(app)?\.com$/.test(hostname) && pathname.includes('/webhooks/')
+}
+
+function formatOf(url: URL): AlertFormat {
+  const { hostname, pathname } = url
   if (/\/api\/v[12]\/alerts\/?$/.test(pathname)) return 'alertmanager'
   if (hostname.split('.').includes('ntfy')) return 'ntfy'
-  // Discord takes Slack's format at such a path.
-  return hostname === 'hooks.slack.com' || pathname.endsWith('/slack') ? 'slack' : 'json'
+  return hostname === 'hooks.slack.com' || isDiscord(url) || pathname.endsWith('/slack') ? 'slack' : 'json'
 }

@@ -56,15 +56,15 @@ export function configForNewMachine(text: string, { token, voucher, isJoining }:
   return isChanged ? document.toString({ lineWidth: 0 }) : text
 }
 
-function setIn(document: Document, path: readonly string[], value: string): void {
+function setIn(document: Document, path: readonly string[], value: string | readonly string[]): void {
   for (let depth = 1; depth < path.length; depth++)
     if (!isMap(document.getIn(path.slice(0, depth))))
       document.setIn(path.slice(0, depth), document.createNode({}))
-  document.setIn(path, value)
+  document.setIn(path, typeof value === 'string' ? value : document.createNode(value))
 }
 
 /** A file with these values, each at its dotted key. */
-export function withSettings(text: string, settings: Readonly<Record<string, string>>): string {
+export function withSettings(text: string, settings: Readonly<Record<string, string | readonly string[]>>): string {
   const documents = parseAllDocuments(text, { schema: 'failsafe' })
   // A later document wins.
   const last = documents.findLast(({ contents }) => isMap(contents))

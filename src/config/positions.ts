@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
-import { LineCounter, isAlias, isMap, isScalar, isSeq, parseDocument } from 'yaml'
-import type { Document, Node, Pair, Scalar, YAMLMap } from 'yaml'
+import { LineCounter, isAlias, isMap, isScalar, isSeq, parseDocument, visit } from 'yaml'
+import type { Alias, Document, Node, Pair, Scalar, YAMLMap } from 'yaml'
 import type { Exposure } from '../system/files.ts'
 import { lostCharacter, type SavedText } from '../system/saved-text.ts'
 import type { Position, Report } from './diagnostics.ts'
@@ -64,7 +64,7 @@ class BoundReached extends Error {}
 
 interface Walk {
   readonly position: (offset: number | undefined) => Position
-  readonly document: Document
+  readonly targets: ReadonlyMap<Alias, Node>
   readonly text: string
   readonly remark: SavedText['remark']
   readonly report: Report
@@ -132,7 +132,7 @@ export function locate({ path: file, text, remark }: ConfigSource, report: Repor
   }
   if (document.errors.length > 0 || document.contents === null) return undefined
   try {
-    const walk: Walk = { position, document, text, remark, report, values: 0 }
+    const walk: Walk = { position, targets: aliasTargets(document, text), text, remark, report, values: 0 }
     const root = locateNode(document.contents, walk, '', 0)
     if (root.kind === 'map') return root
     if (root.kind === 'scalar' && root.value === null) return undefined
@@ -146,6 +146,22 @@ export function locate({ path: file, text, remark }: ConfigSource, report: Repor
     if (!(error instanceof BoundReached)) throw error
   }
   return undefined
+}
+
+/** What each alias stands for. The parser's own `resolve` walks the whole document for each. */
+function aliasTargets(document: Document, text: string): ReadonlyMap<Alias, Node> {
+  const [anchors, targets] = [new Map<string, Node>(), new Map<Alias, Node>()]
+  if (!text.includes('&')) return targets
+  visit(document, {
+    Node: (_, node, path) => {
+      if (!isAlias(node)) {
+        if (node.anchor !== undefined) anchors.set(node.anchor, node)
+      } else if (anchors.has(node.source)) targets.set(node, anchors.get(node.source)!)
+      // The walk reports a value that is nested too deeply. Each level has a collection and a pair.
+      return path.length > 2 * depthMax + 2 ? visit.SKIP : undefined
+    },
+  })
+  return targets
 }
 
 /** In YAML, `!` starts a tag and `*` an alias. */
@@ -171,7 +187,7 @@ function locateNode(node: Node | null, walk: Walk, path: string, depth: number):
   if (walk.values > valuesMax)
     return stop(walk, at, path, `there are too many values: more than ${valuesMax}`)
   if (isAlias(node)) {
-    const target = node.resolve(walk.document)
+    const target = walk.targets.get(node)
     if (target === undefined) {
       const name = hasSecret(walk.text, at.line) ? '…' : node.source
       return stop(walk, at, path, `the alias *${name} has no anchor`, inQuotes)

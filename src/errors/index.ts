@@ -205,6 +205,11 @@ const catalogue = {
     hint: 'If the site was reinstalled, run `muster site forget-cluster`. If two clusters share its token, `muster heal` folds the other one in. `MUSTER_SITE=` ignores the folder.',
     exitCode: 1,
   },
+  ERR_SITE_SETTINGS: {
+    message: 'The file and the cluster disagree: {detail}.',
+    hint: 'Nothing was applied. See docs/guides/changing.md#cluster-settings.',
+    exitCode: 1,
+  },
   ERR_SITE_CHANGED: {
     message: 'The site has other {subject} than this copy of the folder has ever seen.',
     hint: 'Get that change with `git pull`. {remedy} To overwrite it, pass --force. Nothing was applied.',

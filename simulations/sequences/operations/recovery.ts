@@ -27,9 +27,11 @@ const unattended = '--yes --timeout 5m'
 
 async function backUp(owner: Owner, mishaps: Mishaps = {}): Promise<void> {
   const path = `b${owner.next()}.age`
+  // A key that is added meanwhile may not open it.
+  const earlier = mishaps.races ? owner.signed : undefined
   await owner.run({ line: `backup ${path} --force`, change: {} }, mishaps)
   if (!existsSync(path)) return
-  await owner.must(`backup verify ${path} ${owner.signed}`)
+  await owner.must(`backup verify ${path} ${earlier ?? owner.signed}`)
   owner.saved = [...owner.saved, { ...owner.beliefs, path }]
 }
 

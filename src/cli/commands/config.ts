@@ -42,8 +42,8 @@ SSH keys, and users and files that a machine would not create. The exit code is 
     path: ['config', 'apply'],
     subject: 'agent',
     summary: 'Roll out a new configuration to every node, and wait until it is applied',
-    description: `FILE replaces the file that contains the token on every node; per-node files stay. The command shows the difference. In
-a site folder, it stops if a colleague has changed the site. Nodes reboot into the file one at a time.
+    description: `FILE replaces the file that contains the token on every node; per-node files stay. The command shows the difference,
+and applies the cluster settings in the file first. In a site folder, it stops if a colleague has changed the site. Nodes reboot into the file one at a time.
 A node that is less healthy than before rolls back automatically, and halts the rollout. Control it with
 \`muster rollout status|pause|resume|abort\`. See docs/guides/changing.md.`,
     flags: {

@@ -116,9 +116,9 @@ async function init(invocation: Invocation): Promise<void> {
     signal,
   )
   const { base: given, k3s } = site.settings()
-  const stored = (value?: string): string | undefined =>
-    value && isAbsolute(value) ? site.stored(value) : value
-  await site.changeSettings({ base: stored(given), k3s: stored(k3s) })
+  const stored = (value?: string, typed?: string): string | undefined =>
+    value && isAbsolute(value) ? site.shared(value, !isAbsolute(typed ?? value)) : value
+  await site.changeSettings({ base: stored(given, base), k3s: stored(k3s, flags.text('k3s')) })
   await draft.complete?.(site)
   const { saveSite, printTo } = await import('../site-run.ts')
   const { startSharing } = await import('../../client/folder/share.ts')

@@ -57,6 +57,7 @@ export const specCommands: readonly Command[] = [
     path: ['spec', 'set'],
     subject: 'agent',
     summary: 'Change individual cluster-wide settings',
+    description: 'In a site folder, the command also writes them to site.yaml.',
     positionals: [{ name: 'KEY=VALUE', rest: true }],
     flags: changeFlags,
     examples: ['muster spec set controlPlane=5', "muster spec set 'k3s.disable=[traefik]' --dry-run"],
@@ -113,8 +114,12 @@ async function changePrinterOf(invocation: Invocation): Promise<(changes: readon
   }
 }
 
-function report(invocation: Invocation, result: SpecResult): ExitCode {
-  if (result.changes.length === 0 || invocation.flags.isSet('dry-run')) return 0
+async function report(invocation: Invocation, result: SpecResult): Promise<ExitCode> {
+  const { flags, site } = invocation
+  if (result.changes.length === 0 || flags.isSet('dry-run')) return 0
   const done = `applied in plan generation ${result.generation}`
-  return reportOutcome(invocation, result, done, 'set the previous values through the same node')
+  const code = reportOutcome(invocation, result, done, 'set the previous values through the same node')
+  const keys = result.changes.map(({ key }) => key)
+  if (site) await (await import('../site-updates.ts')).followSettings(invocation, site, keys)
+  return code
 }

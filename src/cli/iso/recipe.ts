@@ -133,7 +133,7 @@ function loaded(site: SiteFolder, name: string, value: string): string {
 function stored(site: SiteFolder, name: string, value: string): string {
   const [prefix, path] = splitPath(value)
   if (withPaths.includes(name) && value !== 'none' && (existsSync(path) || isAbsolute(path)))
-    return prefix + site.stored(path)
+    return prefix + site.shared(path)
   // The settings are committed, so they get no secret.
   if (name === 'kernel-arguments')
     return value

@@ -20,11 +20,12 @@ import { rolloutOptionsOf, RolloutView } from './follow.ts'
 export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
   const { flags, terminal, site } = invocation
   const view = new RolloutView(invocation, 'configuration')
-  const options = rolloutOptionsOf(invocation, (event) => {
+  const rollout = rolloutOptionsOf(invocation, (event) => {
     if (event.type === 'config-preview')
       terminal.stderr.write(differenceText(event.preview) + settingsText(event.preview.settings))
     view.onEvent(event)
   })
+  const options = { ...rollout, force: flags.isSet('force'), knownSettings: site?.local().seen?.['spec'] }
   const path = flags.text('file')
   if (path === undefined) throw usage('name the configuration file that all nodes share: --file FILE')
   const text = await checkedConfig(path, terminal)
@@ -122,24 +123,9 @@ function valueText(value: unknown): string {
   return typeof value === 'string' ? value : (JSON.stringify(value) ?? '')
 }
 
-/** How to change the settings that a file cannot change; empty if there are none. */
 function settingsText(settings: readonly SpecChange[]): string {
-  if (settings.length === 0) return ''
-  const changed = settings.flatMap(({ key, to }) =>
-    to === undefined ? [] : quoted(`${key}=${valueText(to)}`),
+  const lines = settings.map(
+    ({ key, from, to }) => `  ${printable(`${key}: ${valueText(from) || '-'} -> ${valueText(to) || '-'}`)}\n`,
   )
-  const removed = settings.flatMap(({ key, to }) => (to === undefined ? [key] : []))
-  return [
-    'After bootstrap, a configuration file does not change cluster-wide settings. To change them too, run:',
-    ...(changed.length === 0 ? [] : [`  muster spec set ${changed.join(' ')} --operator-key FILE`]),
-    ...(removed.length === 0
-      ? []
-      : [`  muster spec apply FILE --operator-key FILE    (without ${removed.join(', ')})`]),
-    '',
-  ].join('\n')
-}
-
-/** Quotes a text as one shell word. */
-function quoted(text: string): string {
-  return /^[\w.=:/+-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`
+  return lines.length === 0 ? '' : `These cluster settings change immediately:\n${lines.join('')}`
 }

@@ -109,9 +109,9 @@ export class RolloutView {
     this.#lastLine = line
   }
 
-  #showUpload({ release, share, source }: Extract<ClientEvent, { readonly type: 'upload' }>): void {
+  #showUpload({ release, share, source, sentBytes = 0 }: Extract<ClientEvent, { readonly type: 'upload' }>): void {
     const { stderr } = this.#invocation.terminal
-    const line = `${source === undefined ? 'Uploading' : 'The node is pulling'} image ${release.version}: ${Math.floor(share * 100)} %`
+    const line = `${source === undefined ? 'Uploading' : 'The node is pulling'} image ${release.version}: ${Math.floor(share * 100)} %${sentBytes > 0 ? `, ${(sentBytes / 1e6).toFixed(1)} MB sent` : ''}`
     const tenths = Math.floor(share * 10)
     if (stderr.isTTY === true) this.#uploadLine.draw(line)
     else if (tenths > this.#uploadedTenths) stderr.write(`${line}\n`)

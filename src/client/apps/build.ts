@@ -4,6 +4,7 @@ import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { HelmProgram } from '../../apps/helm.ts'
 import { qualified, repositoryOf, tagOf } from '../../apps/image-names.ts'
+import { appLimits } from '../../apps/limits.ts'
 import { isTest, type Rendered } from '../../apps/objects.ts'
 import { packOf, streamPack, writeStream } from '../../apps/pack.ts'
 import { containersOf, likelyImages } from '../../apps/pod-needs.ts'
@@ -17,6 +18,7 @@ import {
   bytesOf,
   megabytes,
   readRelease,
+  requireWithinLimits,
 } from '../../apps/release.ts'
 import { AppStore } from '../../apps/store.ts'
 import { runProgram, signIndex, verifier } from '../../components/app-tools.ts'
@@ -65,9 +67,16 @@ export function buildRelease(options: BuildOptions, key: KeyObject, destination:
   return withBuild(options, async (build) => {
     const { store, signal, say, environment } = build
     const draft = await draftOf(options, build)
+    requireWithinLimits(draft.index)
     const collector = new ImageCollector(build)
     const images: AppImage[] = []
-    for (const image of draft.images) images.push(await collector.add(image))
+    for (const image of draft.images) {
+      images.push(await collector.add(image))
+      const blobs = Math.max(...Object.values(images.at(-1)!.platforms).map((each) => each.blobs.length))
+      if (blobs > appLimits.blobsPerImage)
+        throw cannotBuild(`${image.name} has ${blobs - 1} layers, and the limit is ${appLimits.blobsPerImage - 1}`)
+    }
+    requireWithinLimits({ ...draft.index, images })
     const signed = signIndex({ ...draft.index, images }, key)
     if (signed.length > chunkBytesMax) throw cannotBuild('its values and its list of layers exceed 2 MiB')
     const release = await readRelease(await store.addMeta(signed), store.read, verifier)
@@ -151,6 +160,8 @@ export async function draftOf(
     uncompressed: isOwnImage(image.name, index),
     ...image,
   }))
+  if (images.length > appLimits.images)
+    throw cannotBuild(`it has ${images.length} images, and a release holds at most ${appLimits.images}. Split the application`)
   for (const [architecture, path] of programs?.linux ?? [])
     helm[architecture] = await store.addBlob(createReadStream(path, { highWaterMark: 4 * 2 ** 20 }))
   return { index, images }

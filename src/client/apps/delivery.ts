@@ -1,13 +1,15 @@
+import { hasOnlyManifests } from '../../apps/chart.ts'
 import { appLimits } from '../../apps/limits.ts'
-import { openPackFiles, type PackContent, packOf } from '../../apps/pack.ts'
+import { decodeChunks, openPackFiles, type PackContent, packOf } from '../../apps/pack.ts'
 import type { OpenPack } from '../../apps/ports.ts'
-import { type AppRelease, readRelease, unusable } from '../../apps/release.ts'
+import { type AppRelease, type ReadChunk, readRelease, unusable } from '../../apps/release.ts'
 import {
   type AppAction,
   type AppRequest,
   type Delegation,
   releaseIn,
   type SignedAppRequest,
+  type SiteValues,
 } from '../../apps/request.ts'
 import { signerOf, verifier } from '../../components/app-tools.ts'
 import { type OperatorKey, signRequest, tokenOf, tokenPrimitives } from '../../components/keys.ts'
@@ -41,6 +43,7 @@ export async function openDelivery(source: string, options: AppOptions): Promise
       throw usage(
         `there are values for ${stray}, but the parts of ${release.name} are: ${names.join(', ') || 'none'}`,
       )
+    await refuseUnusedValues(release, values, pack.read)
     if (Buffer.byteLength(JSON.stringify({ values, secrets })) > appLimits.settingsBytes)
       throw usage(
         `the site's values and secrets for ${release.name} exceed ${appLimits.settingsBytes / 1_000} kB`,
@@ -63,6 +66,17 @@ export async function openDelivery(source: string, options: AppOptions): Promise
   } catch (error) {
     await pack[Symbol.asyncDispose]()
     throw error
+  }
+}
+
+/** Throws ERR_USAGE. */
+async function refuseUnusedValues({ parts }: AppRelease, values: SiteValues['values'], read: ReadChunk): Promise<void> {
+  for (const { name, chart } of parts.filter((part) => /^\s*[^#\s]/m.test(values[part.name] ?? ''))) {
+    const chunks = await Promise.all(decodeChunks(await read(chart.list)).map(({ id }) => read(id)))
+    if (orElse(() => hasOnlyManifests(Buffer.concat(chunks)), false))
+      throw usage(
+        `there are values for ${name}, but that part is no chart, and reads none. Remove them, and pass a setting in a Secret with \`muster app secret\``,
+      )
   }
 }
 

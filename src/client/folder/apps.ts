@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { SiteValues } from '../../apps/request.ts'
 import type { AppSecrets } from '../../apps/secrets.ts'
-import { MusterError } from '../../errors/index.ts'
+import { MusterError, usage } from '../../errors/index.ts'
 import { namesIn } from '../../system/files.ts'
 import type { AppSettings } from '../types.ts'
 import { textInGit } from './git.ts'
@@ -12,6 +12,8 @@ import { layout, type SiteFolder } from './site-folder.ts'
 // `apps/NAME/` holds what a site adds to an application: `PART.yaml`, `secrets.age` and `release.pub`. All may be committed.
 
 type Print = (line: string) => void
+
+const valuesFile = /^[^.]+\.ya?ml$/
 
 const secretsOf = (name: string): string => `${layout.apps}/${name}/secrets.age`
 
@@ -23,13 +25,30 @@ export async function readSiteValues(
 ): Promise<SiteValues> {
   const names = await namesIn(join(site.path('apps'), name)).catch(() => [])
   const values = names
-    .filter((file) => /^[^.]+\.ya?ml$/.test(file))
+    .filter((file) => valuesFile.test(file))
     .map((file) => [file.replace(/\..*/, ''), read(`${layout.apps}/${name}/${file}`)])
     .filter(([, text]) => text !== undefined)
   return { values: Object.fromEntries(values) as SiteValues['values'], secrets: read(secretsOf(name)) ?? '' }
 }
 
+/** Notes, hidden files, and what editors and Git leave behind. */
+const ofNoConcern = /^\.|^README|\.(md|orig|bak|tmp)$|~$/
+
+/** Throws ERR_USAGE for a file that would have no effect. */
+async function refuseUnread(site: SiteFolder, name: string): Promise<void> {
+  const directory = join(site.path('apps'), name)
+  const files = await namesIn(directory).catch((): readonly string[] => [])
+  const isRead = (file: string): boolean =>
+    ['secrets.age', 'release.pub'].includes(file) ||
+    (valuesFile.test(file) && !files.includes(file.replace(/\.yml$|$/, '.yaml')))
+  const unread = files.find((file) => !isRead(file) && !ofNoConcern.test(file))
+  if (unread === undefined) return
+  const detail = 'muster would ignore it. The values of a part go into one file, PART.yaml, so rename or remove it'
+  throw usage(`${join(directory, unread)}: ${detail}`)
+}
+
 export async function readAppSettings(site: SiteFolder, name: string, print: Print): Promise<AppSettings> {
+  await refuseUnread(site, name)
   await changeAppSecrets(site, name, (secrets) => secrets, print)
   const keys = [`${layout.apps}/${name}/release.pub`, layout.releaseKey].flatMap(
     (path) => site.text(path) || [],

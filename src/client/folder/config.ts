@@ -1,6 +1,7 @@
 import { parseDocument } from 'yaml'
 import { tokenPrimitives } from '../../components/keys.ts'
 import { orElse } from '../../core/model/or-else.ts'
+import type { ClusterSpec } from '../../core/model/spec.ts'
 import { parseVoucher, type SecretVoucher } from '../../core/token/voucher.ts'
 import { networkOf, withLaterToken, withValue } from '../../os/site-config/later-token.ts'
 import { readSavedText } from '../../system/saved-text.ts'
@@ -28,6 +29,16 @@ export async function saveSecrets(
   const own = ownText(site)
   if (own !== '' && changed(own) !== own) await site.write('config', changed(own))
   await site.write('configCopy', changed(before.text))
+}
+
+/** Writes the values that a spec has for these keys to site.yaml. Returns false if the file cannot state them. */
+export async function saveSettings(site: SiteFolder, spec: ClusterSpec, keys: readonly string[]): Promise<boolean> {
+  const { fileWithSettings } = await import('../rollout/config-settings.ts')
+  const changed = fileWithSettings(ownText(site), spec, keys)
+  if (changed === undefined) return false
+  await site.write('config', changed)
+  await site.write('configCopy', changed)
+  return true
 }
 
 /** Makes a file that is rolled out the folder's own, with the folder's token and the newer voucher. Returns whether that changed it. */

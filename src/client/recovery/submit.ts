@@ -16,7 +16,7 @@ export type Wish =
   | Pick<EpochStatement, 'kind' | 'first' | 'lost' | 'source' | 'newKeys' | 'attached'>
   | Pick<HealStatement, 'kind' | 'drop' | 'attached'>
 
-/** Submits a request until a plan has applied it. Throws ERR_RECOVERY_REFUSED, ERR_ORDER_REFUSED, ERR_TIMEOUT. */
+/** Submits a request until a plan has applied it. Throws ERR_RECOVERY_REFUSED, ERR_ORDER_REFUSED, ERR_PENDING. */
 export async function submitUntilApplied(
   session: Session,
   shown: RecoveryResource,
@@ -28,10 +28,12 @@ export async function submitUntilApplied(
     (wish.kind === 'epoch' ? site.request?.serial : site.healSerial) === serial
   const read = (): Promise<RecoveryResource> => session.call('GET /v1/recovery')
   let site = await read()
+  /** The plan on top of which the node holds the request. */
+  let heldOn: string | undefined
   for (let attempt = 1; !isApplied(site); attempt++) {
     if (site.history !== shown.history)
       throw refused('another restore or recovery came first', '`muster status` shows its progress.')
-    if (attempt > attemptsMax) throw timeout(attemptsMax * attemptMs, 'no plan has applied the request')
+    if (attempt > attemptsMax) throw stillHeld()
     const { networkId, clusterId, epoch } = shown
     const { generation, hash: parentHash } = site
     const statement = { ...wish, networkId, clusterId, epoch, generation, parentHash, serial }
@@ -43,7 +45,8 @@ export async function submitUntilApplied(
       },
     )
     site = await session.poll(read, ({ hash }) => hash !== parentHash, attemptMs)
-    if (refusal instanceof Error && site.hash === parentHash) throw refusal
+    if (!(refusal instanceof Error)) heldOn = parentHash
+    else if (site.hash === parentHash) throw heldOn === parentHash ? stillHeld(refusal) : refusal
   }
   return site
 }
@@ -68,6 +71,19 @@ export async function follow(
     last = message
     if (performance.now() >= giveUpAt) throw timeout(timeoutMs, message)
   }
+}
+
+function stillHeld(refusal?: Error): MusterError {
+  const detail = 'The node holds the request, but the voters have not applied it'
+  return new MusterError(
+    'ERR_PENDING',
+    {
+      detail: refusal ? `${detail}, and it refuses another one now. ${refusal.message.replace(/\.$/, '')}` : detail,
+      remedy:
+        'It takes effect when they are back, unless the plan changes first. `muster why` lists it until then. To withdraw it, make any other change through another node.',
+    },
+    { cause: refusal },
+  )
 }
 
 function timeout(ms: number, detail: string): MusterError {

@@ -13,8 +13,8 @@ import type { ClusterSpec } from '../../core/model/spec.ts'
 import { checkSpecChange } from '../../core/planner/spec-change.ts'
 import { parseToken } from '../../core/token/text.ts'
 import { MusterError } from '../../errors/index.ts'
-import { loadToken, specOf } from '../../agent/token-config.ts'
 import type { SpecResource } from '../../api/resources.ts'
+import { specInFile } from './config-settings.ts'
 
 /** What a site has now. */
 export interface CurrentConfig {
@@ -32,8 +32,6 @@ export interface ConfigImpact {
   readonly restartsMachines: boolean
   /** Whether the agent restarts for it on other nodes. */
   readonly restartsAgents: boolean
-  /** The cluster-wide settings in the two files. After bootstrap, only a signed request changes them. */
-  readonly asked: { readonly before: ClusterSpec; readonly after: ClusterSpec }
 }
 
 /** Assesses a valid configuration before it is rolled out. Throws ERR_SITE_CONFIG if it would break the site. */
@@ -54,8 +52,7 @@ export function assessSiteConfig(text: string, current: CurrentConfig): ConfigIm
   const [own] = machineKeysChanged(current.text, text)
   if (own !== undefined)
     throw refused(`it changes ${own}, a per-node setting that would then apply to every node`)
-  const asked = { before: specFrom(before) ?? spec, after: specFrom(after) ?? spec }
-  refuseFrozen(asked, spec, current.level)
+  refuseFrozen(specInFile(current.text) ?? spec, specInFile(text) ?? spec, spec, current.level)
   const restartsFor = (reader: 'machine' | 'agent'): boolean => {
     const [one, other] = [configOf(current.text, reader), configOf(text, reader)]
     return one === undefined || other === undefined || !isSameForMember(one, other, reader)
@@ -64,7 +61,6 @@ export function assessSiteConfig(text: string, current: CurrentConfig): ConfigIm
     changes: siteChanges(current.text, text),
     restartsMachines: restartsFor('machine'),
     restartsAgents: restartsFor('agent'),
-    asked,
   }
 }
 
@@ -78,13 +74,8 @@ function configOf(text: string, reader: 'machine' | 'agent' = 'agent'): AgentCon
   return readConfig([{ path: 'site.yaml', text }], reader).config
 }
 
-/** A `token_file` is on the nodes, so its settings cannot be read here. */
-function specFrom(config: AgentConfig | undefined): ClusterSpec | undefined {
-  return config?.token === undefined ? config?.spec : specOf(config, loadToken(config, ''))
-}
-
 /** Refuses new values for settings that bootstrap has fixed. An unchanged value may differ from the plan. */
-function refuseFrozen({ before, after }: ConfigImpact['asked'], spec: ClusterSpec, level: number): void {
+function refuseFrozen(before: ClusterSpec, after: ClusterSpec, spec: ClusterSpec, level: number): void {
   const [changed, differs] = [before, spec].map((each) => {
     const verdict = checkSpecChange(each, after, level)
     return verdict.allowed ? [] : verdict.frozen

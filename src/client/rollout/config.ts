@@ -1,14 +1,15 @@
 import { apiVersion, type RolloutResource } from '../../api/resources.ts'
 import { configSecretOf } from '../../components/config-request.ts'
 import { formatDiagnostic, withoutSecrets } from '../../config/index.ts'
-import { MusterError, usage } from '../../errors/index.ts'
+import { hasCode, messageOf, MusterError, usage } from '../../errors/index.ts'
 import { configRelease } from '../../os/site-config/config-release.ts'
 import { withLaterToken } from '../../os/site-config/later-token.ts'
 import type { Session } from '../session.ts'
-import { specChanges } from '../spec-changes.ts'
-import type { ConfigPreview, RolloutOptions, RolloutResult, StrategyOptions } from '../types.ts'
+import { takeSettings } from '../spec.ts'
+import type { ConfigPreview, RolloutOptions, RolloutResult, SettingsOptions, StrategyOptions } from '../types.ts'
 import { validateConfig } from '../validate-config.ts'
 import { assessSiteConfig, hasRotatedToken } from './config-impact.ts'
+import { settingsToApply, specInFile } from './config-settings.ts'
 import { readClusterRollout, rolloutRequest, startSettings } from './requests.ts'
 import { changeFor, isRequested, type NewRelease, rollOut, warnOfEffects } from './start.ts'
 import { uploadReleases } from './upload.ts'
@@ -22,18 +23,34 @@ export async function readSiteConfig(session: Session): Promise<string> {
 export async function applyConfig(
   session: Session,
   text: string,
-  options: RolloutOptions,
+  options: RolloutOptions & SettingsOptions,
 ): Promise<RolloutResult> {
-  return rollOut(session, (await checked(session, text, options)).wanted, options)
+  const { wanted, keys } = await checked(session, text, options)
+  if (keys.length === 0) return rollOut(session, wanted, options)
+  const { applied } = await takeSettings(session, specInFile(text)!, keys)
+  if (!applied)
+    throw unfinished('The voters have not applied the cluster settings yet, and the rollout has not started')
+  session.emit({ type: 'waiting', message: 'The cluster settings are applied.', status: undefined })
+  return rollOut(session, wanted, options).catch((error: unknown) => {
+    if (!hasCode(error, 'ERR_ORDER_REFUSED', 'ERR_ROLLOUT_REPLACED')) throw error
+    throw unfinished(`Only the cluster settings are applied. ${messageOf(error).replace(/\.$/, '')}`)
+  })
+}
+
+function unfinished(detail: string): MusterError {
+  const remedy = '`muster why` lists what is pending. Run `muster config apply` again to complete the change.'
+  return new MusterError('ERR_PENDING', { detail, remedy })
 }
 
 /** The request of `applyConfig`, as a Secret from which a server takes it. Throws ERR_USAGE. */
 export async function exportConfig(
   session: Session,
   text: string,
-  options: StrategyOptions,
+  options: StrategyOptions & SettingsOptions,
 ): Promise<string> {
-  const { current, wanted } = await checked(session, text, options)
+  const { current, wanted, keys } = await checked(session, text, options)
+  if (keys.length > 0)
+    throw usage(`an export cannot change cluster settings (${keys.join(', ')}): run \`muster spec set\` first`)
   if (isRequested(current, wanted))
     throw usage('this configuration was already requested, so there is nothing to export')
   warnOfEffects(session, current, wanted, options)
@@ -49,13 +66,14 @@ export async function exportConfig(
 async function checked(
   session: Session,
   text: string,
-  options: StrategyOptions,
-): Promise<{ readonly current: RolloutResource; readonly wanted: NewRelease }> {
+  options: StrategyOptions & SettingsOptions,
+): Promise<{ readonly current: RolloutResource; readonly wanted: NewRelease; readonly keys: readonly string[] }> {
   validate(session, text)
   const key = await session.key()
   const current = await readClusterRollout(session)
   await key.open(current.operators)
-  session.emit({ type: 'config-preview', preview: await previewOf(session, text, current, options) })
+  const preview = await previewOf(session, text, current, options)
+  session.emit({ type: 'config-preview', preview })
   // A configuration has no version of its own, so the time of the request identifies it for people.
   const { release, chunks } = configRelease(text, new Date().toISOString().slice(0, 19).replace('T', ' '))
   const upload = (): Promise<void> =>
@@ -65,13 +83,14 @@ async function checked(
       { onProgress: () => undefined, read: async (chunk) => chunks.get(chunk)! },
     )
   const settings = startSettings(current, 'config', options, release.id)
-  return { current, wanted: { kind: 'config', release, settings, upload } }
+  const keys = preview.settings.map((each) => each.key)
+  return { current, wanted: { kind: 'config', release, settings, upload }, keys }
 }
 
 export async function previewConfig(
   session: Session,
   text: string,
-  options: StrategyOptions,
+  options: StrategyOptions & SettingsOptions,
 ): Promise<ConfigPreview> {
   validate(session, text)
   return previewOf(session, text, await readClusterRollout(session), options)
@@ -85,30 +104,29 @@ function validate(session: Session, text: string): void {
   if (errors.length > 0) throw new MusterError('ERR_CONFIG_INVALID', { count: errors.length })
 }
 
-/** Throws ERR_SITE_CONFIG. */
+/** Throws ERR_SITE_CONFIG, ERR_SITE_SETTINGS. */
 async function previewOf(
   session: Session,
   text: string,
   current: RolloutResource,
-  options: StrategyOptions,
+  options: StrategyOptions & SettingsOptions,
 ): Promise<ConfigPreview> {
   const { level, items } = current
   const { without } = startSettings(current, 'config', options, configRelease(text, '').release.id)
   const spec = await session.call('GET /v1/spec')
   const { text: before } = await session.call('GET /v1/site-config')
-  const { changes, asked, restartsMachines, restartsAgents } = assessSiteConfig(text, {
+  const { changes, restartsMachines, restartsAgents } = assessSiteConfig(text, {
     text: before,
     spec,
     level,
   })
   await warnOfRotatedToken(session, text)
-  const notInForce = new Set(specChanges(spec.spec, asked.after).map(({ key }) => key))
+  const { admission } = await session.call('GET /v1/access')
   return {
     apiVersion,
     kind: 'ConfigPreview',
     changes,
-    settings: specChanges(asked.before, asked.after)
-      .filter(({ key }) => notInForce.has(key))
+    settings: settingsToApply(text, { text: before, spec: spec.spec, admission }, options)
       .map(({ key, from, to }) => {
         const name = key.split('.').at(-1)
         return { key, from: withoutSecrets(from, name), to: withoutSecrets(to, name) }

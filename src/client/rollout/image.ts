@@ -104,9 +104,11 @@ function onlyOf(source: string | readonly string[]): string {
 async function upload(session: Session, image: FoundImage): Promise<void> {
   const { release } = image
   const from = 'key' in image ? { source: image.reference } : {}
-  const onProgress = (share: number): void => session.emit({ type: 'upload', release, share, ...from })
+  let sentBytes = 0
+  const onProgress = (share: number): void => session.emit({ type: 'upload', release, share, sentBytes, ...from })
   const read = async (chunk: string): Promise<Uint8Array> => {
     const bytes = 'offer' in image ? await image.offer.read(chunk) : undefined
+    sentBytes += bytes?.length ?? 0
     if (bytes !== undefined) return bytes
     throw new MusterError('ERR_IMAGE_DAMAGED', { file: 'A chunk', detail: 'it changed during the upload' })
   }

@@ -1,5 +1,6 @@
+import { manualEditsIn } from '../../../apps/diff.ts'
 import { type Fields, isHook, objectOf, type Rendered, withFields } from '../../../apps/objects.ts'
-import { fieldsOf, itemsOf } from '../../../core/model/json.ts'
+import { fieldsOf, itemsOf, textOf } from '../../../core/model/json.ts'
 import type { KubeAnswer, KubeRequest } from '../kube-api.ts'
 import { type AdminApi, messageIn, writeMs } from './admin-api.ts'
 
@@ -28,6 +29,8 @@ export interface Trial {
   /** What a server-side apply would store. */
   readonly result?: Rendered
   readonly message?: string
+  /** Edits with kubectl that would stay, and make the object invalid. */
+  readonly clashingEdits?: readonly string[]
 }
 
 export interface Sender {
@@ -94,7 +97,18 @@ export async function dryRun(api: AdminApi, object: Rendered, sender: Sender): P
     if (live && applied.status < 500 && (await passes('fieldValidation=Strict'))) return 'immutable'
     return strict.status === 400 && (await passes('fieldValidation=Ignore')) ? 'lenient' : 'invalid'
   }
-  return { object, live, verdict: await verdictOf(), message: messageIn(telling) }
+  const verdict = await verdictOf()
+  const clashingEdits = verdict === 'client-side' && live ? editsBehind(applied, live) : []
+  return { object, live, verdict, message: messageIn(telling), ...(clashingEdits.length > 0 && { clashingEdits }) }
+}
+
+/** The manual edits beside the fields that the API has refused. A client-side apply would keep them too. */
+function editsBehind({ body }: KubeAnswer, live: Rendered): readonly string[] {
+  const plain = (path: string): string => `${path.replaceAll(/\[[^\]]*\]/g, '')}.`
+  const places = itemsOf(fieldsOf(fieldsOf(body)['details'])['causes']).flatMap((cause) =>
+    plain(textOf(fieldsOf(cause)['field']) ?? '').match(/^.+\..+\.(?=[^.]+\.$)/) ?? [],
+  )
+  return manualEditsIn(live).filter((edit) => places.some((place) => plain(edit).startsWith(place)))
 }
 
 function namespaceIn(path: string): string {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { literalChart } from '../../../apps/chart.ts'
-import { notAdopted } from '../../../apps/adoption.ts'
+import { managersForHelm, notAdopted } from '../../../apps/adoption.ts'
 import { manualEditsIn } from '../../../apps/diff.ts'
 import { helmSecondsMax } from '../../../apps/helm.ts'
 import { holdsData, isMarkedKept, preciousIn } from '../../../apps/edits.ts'
@@ -186,6 +186,10 @@ export class HelmParts implements Helm {
     const adopted = trials.flatMap(({ object, live }) =>
       live && plan.foreign.includes(object) && !holdsData(object) ? writable(live) : [],
     )
+    for (const { object, live } of trials.filter((each) => plan.foreign.includes(each.object))) {
+      const managedFields = holdsData(object) ? undefined : managersForHelm(live!)
+      if (managedFields) await api.patch(object, this.#namespace, { metadata: { managedFields } })
+    }
     const chart = literalChart(plan.chart, objects, adopted.length === 0 ? [] : [adoptedFile(adopted)])
     const waits = !part.skipsWait && (await canHelmWait(this.#init, trials))
     const isServerSide = !part.isClientSide && !trials.some(({ verdict }) => verdict === 'client-side')

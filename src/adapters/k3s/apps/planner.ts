@@ -1,3 +1,4 @@
+import { lastAppliedOf } from '../../../apps/adoption.ts'
 import { changedFields, changeOf, manualEditsIn } from '../../../apps/diff.ts'
 import {
   edited,
@@ -23,6 +24,7 @@ import type { Change, PartPlan, PartRequest } from '../../../apps/ports.ts'
 import { type AppPart, type AppRelease, refused } from '../../../apps/release.ts'
 import { fieldsOf, itemsOf } from '../../../core/model/json.ts'
 import { sameData } from '../../../core/model/same-data.ts'
+import { listed } from '../../../core/status/phrases.ts'
 import { hasCode } from '../../../errors/index.ts'
 import { sha256 } from '../../../system/sha256.ts'
 import type { AdminApi } from './admin-api.ts'
@@ -93,7 +95,7 @@ export class Planner {
     const objects =
       target === undefined
         ? without(
-            edited(rendering.objects, { ...release, isTested: part.isTested }),
+            edited(rendering.objects, { ...release, isTested: part.isTested, secretDigests: request.secretDigests }),
             running === 0 && last ? await this.#passwordsIn(rendering.objects) : [],
             namespace,
           )
@@ -137,7 +139,9 @@ export class Planner {
       changes: [
         ...early.flatMap((each) => changeIn(each, undefined, true, namespace)),
         ...sent.flatMap((each) =>
-          changeIn(each, old.get(idOf(each.object, namespace)), wasServerSide, namespace),
+          foreign.includes(each.object)
+            ? changeIn(each, lastAppliedOf(each.live!), false, namespace)
+            : changeIn(each, old.get(idOf(each.object, namespace)), wasServerSide, namespace),
         ),
         ...dropped.map(({ action, object }) => changeOf(action, object, namespace)),
       ],
@@ -287,13 +291,15 @@ function unsure(trials: readonly Trial[], early: readonly Trial[], isPreceded: b
 }
 
 /** Throws ERR_APP_REFUSED if Helm would fail at this object. */
-function judge({ object, verdict, message }: Trial, part: AppPart, isReplaceable: boolean): void {
+function judge({ object, verdict, message, clashingEdits = [] }: Trial, part: AppPart, isReplaceable: boolean): void {
   const refuse = (advice: string): never => {
     throw refused(`Kubernetes refuses ${titleOf(object)}: ${message?.slice(0, 500)}. ${advice}`)
   }
   const set = (option: string): string => `set \`${option}\` for the part ${part.name}`
   if (verdict === 'unknown-kind')
     throw refused(`Kubernetes does not serve ${object.apiVersion}, which ${titleOf(object)} needs`)
+  if (clashingEdits.length > 0)
+    refuse(`That is because of an edit with kubectl, of ${listed(clashingEdits, 3)}. Undo it, or delete the object`)
   if (verdict === 'invalid') refuse(`If only this check is wrong, ${set('validate: false')}`)
   if (verdict === 'lenient' && !part.isClientSide)
     refuse(`To drop such fields as Helm 3 did, ${set('server_side: false')}`)

@@ -150,7 +150,6 @@ export class Change {
   async #upgrade(release: AppRelease, wanted: Deployment): Promise<void> {
     const { workloads } = this.#init
     const { namespace } = release
-    const { isRollback } = this.#record
     const parts = this.#attempt.parts ?? (await check(this.#init, this.#record, wanted, this.#attempt.signal))
     const secrets = await secretsOf(this.#record, wanted)
     await this.#moveTags(release)
@@ -171,7 +170,7 @@ export class Change {
         message: `Waiting for Helm to ${revision === 0 ? 'install' : 'upgrade'} ${name}.`,
       })
       if (release.adopts) await workloads.disown(namespace, objects)
-      const upgrading = helm.apply(requestOf(part, wanted, isRollback))
+      const upgrading = helm.apply(await requestOf(part, this.#record, wanted))
       // After a power cut, pods that are not ready may just be starting.
       await this.#note(
         await (before && this.#record.tries === 1 ? this.#unsticking(name, upgrading) : upgrading),
@@ -296,7 +295,7 @@ export class Change {
       const part = former?.parts.find((each) => each.name === name)
       // A restored site may lack the release.
       const helm = part && (await this.#helm(former!.id).catch(() => undefined))
-      if (helm) await this.#note(await helm.restoreCrds(requestOf(part, running!, true)))
+      if (helm) await this.#note(await helm.restoreCrds(await requestOf(part, this.#record, running!, true)))
       await this.#note(await (await this.#anyHelm()).rollback(name, revision))
     }
     const left = installed.filter((name) => !added.some((each) => each.name === name))

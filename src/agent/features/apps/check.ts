@@ -54,8 +54,18 @@ export async function scrubberOf(record: AppRecord): Promise<(text: string) => s
   return (text) => all.reduce<string>(withoutSecrets, text)
 }
 
-export function requestOf(part: AppPart, { values, secrets }: Deployment, isRollback: boolean): PartRequest {
-  return { part, values: values[part.name] ?? '', secrets, isRollback }
+export async function requestOf(
+  part: AppPart,
+  record: AppRecord,
+  deployment: Deployment,
+  isRollback = record.isRollback,
+): Promise<PartRequest> {
+  const { values, secrets } = deployment
+  const request = { part, values: values[part.name] ?? '', secrets, isRollback }
+  if (secrets === '') return request
+  const { secretDigests } = await import('../../../apps/secrets.ts')
+  // The first key stays when others are added, so only a new value changes a digest.
+  return { ...request, secretDigests: secretDigests(await secretsOf(record, deployment), record.secretsKeys[0]!) }
 }
 
 /** The site's Secrets that the wanted version drops. A rollback drops none: its version may have had one from elsewhere. */
@@ -97,7 +107,7 @@ export async function check(
     const isForeign = !record.installed.includes(part.name) && (await helm.state(part.name)).exists
     if (isForeign && !release.adopts)
       throw notAdopted([{ kind: 'the Helm release', name: `${release.namespace}/${part.name}` }])
-    const plan = await helm.plan(requestOf(part, wanted, record.isRollback), isPreceded)
+    const plan = await helm.plan(await requestOf(part, record, wanted), isPreceded)
     parts.push({ ...plan, part, isTakenOver: isForeign || plan.foreign.some((each) => !holdsData(each)) })
     isPreceded ||= plan.changes.length > 0
   }

@@ -6,6 +6,7 @@ import { assignmentOf } from '../../../core/model/plan.ts'
 import type { KubeNodes } from '../../../core/ports.ts'
 import type { Agent } from '../../agent.ts'
 import type { OperationBoard } from '../../operations/board.ts'
+import { unsaved } from '../../agent.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { Drain } from './drain.ts'
 import type { VolumesFeature } from '../volumes/index.ts'
@@ -97,9 +98,11 @@ export class OwnNode {
     this.#mayStrand = mayStrand
     const { agent } = this.#init
     const view = agent.view()
+    const { storeFailure } = agent
+    if (view.own.left && storeFailure !== undefined) return { accepted: true, reason: unsaved, message: storeFailure }
     if (view.own.left) return agent.request({ kind: 'leave', cancel: false })
     const verdict = mayLeave(view.self, view.chain.newest?.plan, view.membership)
-    if (!verdict.accepted || !(this.#isLeaving() || this.#beginLeaving(limitMs))) {
+    if (!verdict.accepted || storeFailure !== undefined || !(this.#isLeaving() || this.#beginLeaving(limitMs))) {
       this.stay()
       return agent.request({ kind: 'leave', cancel: false })
     }
