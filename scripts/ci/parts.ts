@@ -120,6 +120,7 @@ export const slowParts: readonly Part[] = [
   tests('all-system-cases', 'test:system', filesOf('system').filter(isSampled), exhaustive),
   search('explorer', 'explore'),
   search('mutants', 'sim', '--mutants'),
+  search('outcomes', 'sequences', '--outcomes'),
   search('pairs', 'sequences', '--pairs'),
   search('shop-pairs', 'sequences', '--shop', '--pairs'),
   search('overlaps', 'sequences', '--overlaps', '--seeds', '1100'),

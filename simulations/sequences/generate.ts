@@ -61,16 +61,15 @@ const hindrances: Readonly<Record<string, Mishaps>> = {
 
 /** Every command that changes a site, under each hindrance. The exit code must say what becomes of it. */
 export function outcomes(): readonly Sequence[] {
-  return [...commandOperations, ...shopOperations]
-    .flatMap((run, seed) =>
-      Object.entries(hindrances).map(([name, mishaps]) => ({
-        name: `--case '${run}: ${name}'`,
-        seed,
-        nodes: 3,
-        hasShop: shopOperations.includes(run),
-        steps: [{ run, ...mishaps }],
-      })),
-    )
+  return [...commandOperations, ...shopOperations].flatMap((run, seed) =>
+    Object.entries(hindrances).map(([name, mishaps]) => ({
+      name: `--case '${run}: ${name}'`,
+      seed,
+      nodes: 3,
+      hasShop: shopOperations.includes(run),
+      steps: [{ run, ...mishaps }],
+    })),
+  )
 }
 
 /** Sequences in which each command directly follows each once. */

@@ -29,7 +29,15 @@ function refuse(): never {
 
 function readFlags() {
   const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const
-  const many = { seeds: text, 'seed-start': text, pairs: flag, outcomes: flag, cases: flag, mutants: flag, only: text }
+  const many = {
+    seeds: text,
+    'seed-start': text,
+    pairs: flag,
+    outcomes: flag,
+    cases: flag,
+    mutants: flag,
+    only: text,
+  }
   try {
     return parseArgs({
       options: {
@@ -74,7 +82,10 @@ function chosen(flags: ReturnType<typeof readFlags>): readonly Sequence[] {
   if (flags.outcomes === true) return outcomes().filter(({ name }) => name.includes(flags.only ?? ''))
   if (flags.cases === true) return cases
   const names = [`--case ${flags.case}`, `--case '${flags.case}'`, `--tour ${flags.tour}`]
-  return [[...cases, ...pairs(), ...outcomes()].find(({ name }) => names.some((end) => name.endsWith(end))) ?? refuse()]
+  return [
+    [...cases, ...pairs(), ...outcomes()].find(({ name }) => names.some((end) => name.endsWith(end))) ??
+      refuse(),
+  ]
 }
 
 /** Returns the number of failures. */

@@ -1,7 +1,17 @@
 import { readOperatorKey } from '../../src/components/keys.ts'
 import { persistRetryMs } from '../../src/agent/event-loop.ts'
 import { errorText } from '../../src/errors/index.ts'
-import { type Beliefs, type Change, demand, differences, fresh, minus, plus, unknown, Violation } from './beliefs.ts'
+import {
+  type Beliefs,
+  type Change,
+  demand,
+  differences,
+  fresh,
+  minus,
+  plus,
+  unknown,
+  Violation,
+} from './beliefs.ts'
 import { observeNode, observeSite, secretsIn } from './observe.ts'
 import { BackupLedger, checkEntrances, checkLastBackup, checkRestraint, checkRollout } from './promises.ts'
 import { rivalOf } from './rivals.ts'
@@ -181,7 +191,11 @@ export class Owner {
     const other = this.nodes.find((node) => node !== on && node.isServer)
     if (other === undefined || isRepair === true) return
     const wrong = differences(await observeNode(this, other), change, this.#past)
-    demand(wrong.length === 0, 'exit code', `it is 0, but ${other.name} does not have the new ${wrong.join()}`)
+    demand(
+      wrong.length === 0,
+      'exit code',
+      `it is 0, but ${other.name} does not have the new ${wrong.join()}`,
+    )
   }
 
   /**

@@ -4,7 +4,7 @@ import { commandsOfPage } from '../../test/support/page-commands.ts'
 import { sample } from '../../test/support/sample.ts'
 import { mutatedSources } from '../mutants/apply.ts'
 import { cases } from './cases.ts'
-import { tours, toursWithShop } from './generate.ts'
+import { outcomes, tours, toursWithShop } from './generate.ts'
 import { mutants } from './mutants.ts'
 import { commandNames, commandOperations, leftOut, shopOperations } from './operations/names.ts'
 import { pairs as overlaps, pairText, seededOverlap } from './overlaps/pairs.ts'
@@ -64,7 +64,10 @@ describe('the site is as its owner believes', () => {
     expect((await player().play(sequence)).story).toEqual(story)
   })
 
-  test.each(sample(cases, 3).map((each) => [each.name, each] as const))('%s', async (_, sequence) => {
+  const racingBans = outcomes().filter(({ name }) => name.includes('ban: racing'))
+  test.each(
+    [...sample([...cases, ...outcomes()], 3), ...racingBans].map((each) => [each.name, each] as const),
+  )('%s', async (_, sequence) => {
     const result = await player().play(sequence)
     expect(result.violation && report(result)).toBeUndefined()
   })

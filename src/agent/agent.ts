@@ -208,7 +208,9 @@ export class Agent {
     for (const effect of this.#effects) {
       if (effect.kind !== 'answer') continue
       const { requestId, answer } = effect
-      this.#answers.get(requestId)?.(answer.accepted ? { ...answer, reason: unsaved, message: failure } : answer)
+      this.#answers.get(requestId)?.(
+        answer.accepted ? { ...answer, reason: unsaved, message: failure } : answer,
+      )
     }
   }
 

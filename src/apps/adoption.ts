@@ -28,7 +28,10 @@ export function lastAppliedOf(live: Rendered): Rendered | undefined {
  */
 export function managersForHelm({ kind, fields }: Rendered): readonly Fields[] | undefined {
   const all = itemsOf(fieldsOf(fields['metadata'])['managedFields']).map(fieldsOf)
-  const own = all.find(({ manager, subresource }) => installers.includes(manager) && subresource === undefined)
-  if (own === undefined || kind === 'Secret' || all.some(({ manager }) => manager === 'helm')) return undefined
+  const own = all.find(
+    ({ manager, subresource }) => installers.includes(manager) && subresource === undefined,
+  )
+  if (own === undefined || kind === 'Secret' || all.some(({ manager }) => manager === 'helm'))
+    return undefined
   return all.map((each) => (each === own ? { ...each, manager: 'helm', operation: 'Apply' } : each))
 }

@@ -17,7 +17,7 @@ export interface EditRules {
 
 export const keepAnnotation = 'helm.sh/resource-policy'
 
-const secretsAnnotation = 'muster.dev/secrets'
+const secretsAnnotation = 'muster/secrets'
 
 /** Deleting one of these deletes data. */
 const dataKinds = new Set([
@@ -46,7 +46,9 @@ export function edited(objects: readonly Rendered[], rules: EditRules): readonly
         })
       const used = secretsDigest(object, rules)
       if (used !== undefined)
-        fields = withFields(fields, ['spec', 'template', 'metadata', 'annotations'], { [secretsAnnotation]: used })
+        fields = withFields(fields, ['spec', 'template', 'metadata', 'annotations'], {
+          [secretsAnnotation]: used,
+        })
       return sameData(fields, object.fields) ? object : objectOf(fields)
     })
 }
@@ -54,8 +56,17 @@ export function edited(objects: readonly Rendered[], rules: EditRules): readonly
 /** Pods read a Secret when they start. With this in their template, a new value replaces them, and so does a rollback. */
 function secretsDigest(object: Rendered, { namespace, secretDigests = {} }: EditRules): string | undefined {
   const isRolled = object.apiVersion.startsWith('apps/') && (object.namespace || namespace) === namespace
-  const used = isRolled ? [...new Set(secretsIn(object))].filter((name) => Object.hasOwn(secretDigests, name)) : []
-  return used.length === 0 ? undefined : sha256(used.toSorted().map((name) => secretDigests[name]).join()).slice(0, 16)
+  const used = isRolled
+    ? [...new Set(secretsIn(object))].filter((name) => Object.hasOwn(secretDigests, name))
+    : []
+  return used.length === 0
+    ? undefined
+    : sha256(
+        used
+          .toSorted()
+          .map((name) => secretDigests[name])
+          .join(),
+      ).slice(0, 16)
 }
 
 /** The objects of a part that are never deleted. A generated password must outlive the volume that was made with it. */

@@ -88,7 +88,11 @@ export function secretsIn(object: Rendered, which: 'required' | 'all' = 'all'): 
     .flatMap((pod) => fieldsBelow(pod))
     .flatMap(([path, value]) => {
       const { name, secretName, optional } = fieldsOf(value)
-      if (!/(\.secretKeyRef|\]\.secretRef|\]\.secret)$/.test(path) || (which === 'required' && optional === true)) return []
+      if (
+        !/(\.secretKeyRef|\]\.secretRef|\]\.secret)$/.test(path) ||
+        (which === 'required' && optional === true)
+      )
+        return []
       return textOf(name ?? secretName) ?? []
     })
 }

@@ -53,7 +53,11 @@ export async function updateSite(invocation: Invocation, site: SiteFolder): Prom
 }
 
 /** Writes cluster settings that a command has changed to site.yaml, or the next `config apply` would take them back. */
-export async function followSettings(invocation: Invocation, site: SiteFolder, keys: readonly string[]): Promise<void> {
+export async function followSettings(
+  invocation: Invocation,
+  site: SiteFolder,
+  keys: readonly string[],
+): Promise<void> {
   const { stderr } = invocation.terminal
   const { networkId, spec, ordered } = await (await clientOf(invocation)).spec(optionsOf(invocation))
   if (networkId !== networkOfFolder(site)) return

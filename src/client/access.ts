@@ -75,7 +75,10 @@ export async function ban(
   const { items } = await session.call('GET /v1/members')
   const hint = '`muster get nodes` and `muster access` list the nodes'
   const nodes = names.map((name) =>
-    namedNode(name, findMember(name, items) ?? findBannedName(name, current) ?? findPending(name, current, hint)),
+    namedNode(
+      name,
+      findMember(name, items) ?? findBannedName(name, current) ?? findPending(name, current, hint),
+    ),
   )
   const ids = nodes.map(({ nodeId }) => nodeId)
   if (ids.includes(current.self.nodeId))
@@ -89,7 +92,8 @@ export async function ban(
   )
   await reviewNodes(session, 'ban', nodes, { addresses: Object.values(addresses).flat() })
   if (!ids.every((id) => bannedByPlan(current).includes(id))) {
-    const after = !isForced && (await needsPlan(session, current, ids)) ? bannedByPlan(current).length : undefined
+    const after =
+      !isForced && (await needsPlan(session, current, ids)) ? bannedByPlan(current).length : undefined
     await session.submit(await banRequest(key, current, addresses, isForced, after))
     if (after !== undefined) await untilBanned(session, nodes, after)
   }
@@ -112,7 +116,11 @@ function bannedByPlan({ banned }: AccessResource): readonly NodeId[] {
 }
 
 /** Only the voters can tell whether the cluster can spare a voter or a server. */
-async function needsPlan(session: Session, { level }: AccessResource, ids: readonly NodeId[]): Promise<boolean> {
+async function needsPlan(
+  session: Session,
+  { level }: AccessResource,
+  ids: readonly NodeId[],
+): Promise<boolean> {
   if (level < 6) return false
   const { voters, items } = await session.call('GET /v1/plan')
   const servers = items.flatMap(({ nodeId, role }) => (role === 'control-plane' ? nodeId : []))

@@ -29,7 +29,8 @@ export async function remove(
     deadAfterMs: current.spec.timers.deadAfterMs,
   }
   const { silentMs, deadAfterMs } = result
-  const silence = silentMs === undefined ? 'has not been heard from' : `has been silent for ${formatAge(silentMs)}`
+  const silence =
+    silentMs === undefined ? 'has not been heard from' : `has been silent for ${formatAge(silentMs)}`
   session.emit({
     type: 'waiting',
     message: `${result.name} ${silence}. The voters remove it after ${formatAge(deadAfterMs)} of silence.`,

@@ -15,10 +15,13 @@ import { checkSpecChange } from '../core/planner/spec-change.ts'
 import { hasCode, messageOf, MusterError } from '../errors/index.ts'
 import { persistentPaths, systemPaths } from '../os/model/layout.ts'
 import { newestSerial, specRequest } from './operator.ts'
-import { appliedWithinMs, conflict, requireOperator, type Session } from './session.ts'
+import { conflict, requireOperator, type Session } from './session.ts'
 import { type SpecChange, specChanges, withSettings, withValuesOf } from './spec-changes.ts'
 import type { SpecOptions, SpecResult } from './types.ts'
 import { requireLevel } from './site-level.ts'
+
+/** How long to wait for the plan that applies a change. */
+const appliedWithinMs = 5_000
 
 /** How often single keys are set if a concurrent change wins each time. */
 const attemptsMax = 5
@@ -33,7 +36,11 @@ export function setSpec(
 }
 
 /** Gives the cluster the values that a spec has for these keys. */
-export function takeSettings(session: Session, from: ClusterSpec, keys: readonly string[]): Promise<SpecResult> {
+export function takeSettings(
+  session: Session,
+  from: ClusterSpec,
+  keys: readonly string[],
+): Promise<SpecResult> {
   return changeSpec(session, {}, attemptsMax, (spec) => checkedSpec(withValuesOf(spec, from, keys)))
 }
 

@@ -145,6 +145,9 @@ function listedUser(item: Located): readonly Located[] {
 function passwordsIn(entry: LocatedEntry | undefined, report: Report): readonly LocatedMap[] {
   if (entry?.value.kind !== 'map') return []
   const { entries } = entry.value
+  for (const [key, { at }] of entries)
+    if (!['users', 'list', 'expire'].includes(key))
+      report.refuse(at, `chpasswd.${key}`, 'unknown key', 'Put the passwords under `users` or `list`.')
   const users = entries.get('users')?.value
   const lines = entries.get('list')?.value
   const texts =

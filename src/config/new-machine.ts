@@ -64,7 +64,10 @@ function setIn(document: Document, path: readonly string[], value: string | read
 }
 
 /** A file with these values, each at its dotted key. */
-export function withSettings(text: string, settings: Readonly<Record<string, string | readonly string[]>>): string {
+export function withSettings(
+  text: string,
+  settings: Readonly<Record<string, string | readonly string[]>>,
+): string {
   const documents = parseAllDocuments(text, { schema: 'failsafe' })
   // A later document wins.
   const last = documents.findLast(({ contents }) => isMap(contents))

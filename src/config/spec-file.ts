@@ -18,7 +18,11 @@ function durationText(ms: number): string {
 }
 
 /** Each setting that can change after bootstrap: its key in the spec, its key in a file, and its value there. */
-function placesOf({ controlPlane, k3s, timers }: ClusterSpec): readonly (readonly [string, string, Written])[] {
+function placesOf({
+  controlPlane,
+  k3s,
+  timers,
+}: ClusterSpec): readonly (readonly [string, string, Written])[] {
   return [
     ['controlPlane', 'muster.control_plane', String(controlPlane)],
     ['k3s.version', 'muster.k3s.version', k3s.version],
@@ -33,7 +37,10 @@ function placesOf({ controlPlane, k3s, timers }: ClusterSpec): readonly (readonl
 }
 
 /** How a file states these keys of a spec, such as `k3s.serverArgs.node-label`. */
-export function fileSettingsOf(spec: ClusterSpec, keys: readonly string[]): Readonly<Record<string, Written>> {
+export function fileSettingsOf(
+  spec: ClusterSpec,
+  keys: readonly string[],
+): Readonly<Record<string, Written>> {
   const places = placesOf(spec).filter(([own]) => keys.some((key) => `${key}.`.startsWith(`${own}.`)))
   return Object.fromEntries(places.map(([, key, value]) => [key, value]))
 }

@@ -67,6 +67,23 @@ export async function withRetries<T>(
   }
 }
 
+/** Repeats a read whose connection is reset, as happens for a moment when a balancer restarts. */
+export async function despiteResets<T>(read: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  for (const pauseMs of retryPausesMs) {
+    try {
+      return await read()
+    } catch (error) {
+      if (!isReset(error) || !(await sleep(pauseMs, true, { signal }).catch(() => false))) throw error
+    }
+  }
+  return read()
+}
+
+function isReset(error: unknown): boolean {
+  if (!(error instanceof Error)) return false
+  return ['ECONNRESET', 'EPIPE'].includes((error as NodeJS.ErrnoException).code ?? '') || isReset(error.cause)
+}
+
 /** Consumes a response, and returns the beginning of its body. */
 export async function bodyStart(response: IncomingMessage): Promise<string> {
   const timer = setTimeout(() => response.destroy(), bodyMsMax)

@@ -51,15 +51,22 @@ beforeEach(async () => {
   } as unknown as AccessResource
   agent.answer({
     '/v1/access': () => access,
-    '/v1/members': {
-      items: ['h1', 'h2'].map((name) => ({ nodeId: idOf(name), hostname: name, name, role: 'worker' })),
-    },
+    '/v1/members': () => ({
+      items: ['h1', 'h2', ...(access.guests.length === 0 ? ['edge7'] : [])].map((name) => ({
+        nodeId: idOf(name),
+        hostname: name,
+        name,
+        role: 'worker',
+      })),
+    }),
     '/v1/token': { token },
     // The voters carry out each order at once.
     '/v1/order': () => {
       for (const statement of orders())
         if (statement.kind === 'access')
           access = { ...access, ...statement, kind: 'Access', applied: statement.serial }
+        else if (statement.kind === 'admit' && statement.subject === guest.nodeId)
+          access = { ...access, guests: [] }
         else if (statement.kind === 'ban')
           access = { ...access, banned: statement.subjects.map((nodeId) => ({ nodeId, name: '' })) }
       return { accepted: true, reason: '', message: '' }
@@ -117,7 +124,9 @@ Check that the machine's console shows the same fingerprint, then run \`muster n
   })
 
   it('is let in by fingerprint, hostname or id', async () => {
+    const before = access
     for (const name of [print, 'edge7', idOf('edge7'), idOf('nobody-knows')]) {
+      access = before
       const ran = await sign('node', 'admit', name)
       if (name.includes('nobody'))
         expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining('unknown node') })

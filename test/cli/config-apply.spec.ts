@@ -52,7 +52,7 @@ it('brings the file to one machine, orders it for all, and keeps the image', asy
   const text = textOf(', log_level: debug')
   expect(await apply(text, '--max-unavailable', '2')).toMatchObject({
     code: 0,
-    stderr: 'muster.log_level:\n  + debug\nAll have it.\n',
+    stderr: 'muster.log_level:\n  + debug\n',
   })
   expect(received).toBe(text)
   const order = { image: release, config: { id: digestOf(text), bytes: text.length }, pace: { workers: 2 } }
@@ -190,14 +190,30 @@ h1     control-plane   Reboot
 h2     control-plane   Restart the agent (k3s keeps running)
 h4     worker          Excluded
 
-After bootstrap, a configuration file does not change cluster-wide settings. To change them too, run:
-  muster spec set controlPlane=5 'k3s.disable=["traefik"]' --operator-key FILE
+These cluster settings change immediately:
+  controlPlane: 3 -> 5
+  k3s.disable: [] -> ["traefik"]
 `,
   })
   const idle = await apply(textOf(', control_plane: 5'), '--dry-run', '-o', 'json')
   const { items } = JSON.parse(idle.stdout) as { readonly items: readonly object[] }
   expect(items).toMatchObject(['h1', 'h2', 'h4'].map((name) => ({ name, consequence: 'nothing' })))
   expect(site.orders).toEqual([])
+})
+
+it('overwrites a setting that `spec set` has changed only with --force, and leaves one that the file omits', async () => {
+  const set = { ...defaultSpec, controlPlane: 5, k3s: { ...defaultSpec.k3s, tlsSan: ['api.test'] } }
+  site.spec = { ...site.spec, spec: set }
+  const text = textOf(', control_plane: 3')
+  site.siteConfig = { text }
+  expect(await apply(text)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('muster.control_plane: 5'),
+  })
+  expect([site.spec.spec, site.orders]).toEqual([set, []])
+  expect(await apply(text, '--force', '--export', '-')).toMatchObject({ code: 2 })
+  expect(await apply(text, '--force')).toMatchObject({ code: 0 })
+  expect(site.spec.spec).toEqual({ ...set, controlPlane: 3 })
 })
 
 describe('before anything is sent or signed', () => {

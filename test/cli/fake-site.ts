@@ -91,6 +91,7 @@ export class FakeSite {
   readonly orders: RolloutStatement[] = []
   /** What the machine that is asked runs and prepares. */
   installations: Pick<Installations, 'prepare'> = { prepare: () => Promise.resolve() }
+  #specSerial = 0
   readonly #intake = new Intake({ prepare: (...words) => this.installations.prepare(...words) }, () =>
     Promise.reject(new Error('there is no registry')),
   )
@@ -108,12 +109,19 @@ export class FakeSite {
       '/v1/image-keys': () => ({ keys: this.imageKeys }),
       '/v1/rollout': () => this.rollout,
       '/v1/site-config': () => this.siteConfig,
-      '/v1/spec': () => this.spec,
+      '/v1/access': () => ({ admission: 'open' }),
+      '/v1/spec': () => ({ ...this.rollout, source: 'plan', operatorSerial: this.#specSerial, ...this.spec }),
       '/v1/token': () => ({ token: this.token }),
       '/v1/order': () => {
         const { body } = this.agent.requests.findLast(({ url }) => url === '/v1/order')!
         const signed = Buffer.from((JSON.parse(body) as SignedRequestBody).signed, 'hex')
-        const order = decodeStrict(signedStatementCodec, signed).statement as RolloutStatement
+        const { statement } = decodeStrict(signedStatementCodec, signed)
+        if (statement.kind === 'spec') {
+          this.spec = { ...this.spec, spec: statement.spec }
+          this.#specSerial = statement.serial
+          return { accepted: true, reason: '', message: '' }
+        }
+        const order = statement as RolloutStatement
         this.orders.push(order)
         const { image, config, pace, isPaused, without, channel, serial } = order
         this.change({ image, config, pace, isPaused, without, channel, serial })

@@ -71,7 +71,7 @@ it('a machine goes on leaving when the wait is over, or was ended, and that is s
     return onRequest(request, response)
   }
   const stopped = await muster(['node', 'leave'], { MUSTER_SOCKET: agent.socket }, '', ended.signal)
-  expect(stopped).toMatchObject({ code: 1, stderr: expect.stringContaining(goesOn) })
+  expect(stopped).toMatchObject({ code: 3, stderr: expect.stringContaining(goesOn) })
 })
 
 it('names the volumes of this node before it leaves, and still succeeds', async () => {

@@ -146,7 +146,7 @@ describe('remove', () => {
   })
 
   it.each(['edge-3', silent, silent.slice(-8)])(
-    'finds %s, signs an order for its last life alone, and says what is left to do',
+    'finds %s, signs an order for its last life alone, and ends when the plan lacks it',
     async (text) => {
       agent.answer({
         '/v1/spec': spec,
@@ -158,7 +158,7 @@ describe('remove', () => {
         code: 0,
         stdout: '',
         stderr: expect.stringMatching(
-          /edge-3 has been silent for 12s\. .* after 5m0s [^]*then delete its Kubernetes Node object\.\n$/,
+          /edge-3 has been silent for 12s\. .* after 5m0s [^]*now delete its Kubernetes Node object\.\n$/,
         ),
       })
       const { networkId, epoch, clusterId } = identity
@@ -177,13 +177,13 @@ describe('remove', () => {
     const lost = { type: 'VotersQuorum', status: 'false', message: 'Only 1 of 3.', hint: 'Recover.' }
     agent.answer({
       '/v1/spec': spec,
-      '/v1/members': members,
+      '/v1/members': { ...members, items: [{ ...dead, role: 'worker' }] },
       '/v1/order': accepted,
       '/v1/status': { conditions: [lost] },
     })
     const { code, stderr } = await agent.run('node', 'remove', 'edge-3', '--operator-key', key)
     expect(code).toBe(3)
-    expect(stderr).toMatch(/Pending: .* Only 1 of 3\.\nRecover\.\n$/)
+    expect(stderr).toMatch(/Pending: .* Only 1 of 3\.\nRecover\.\n.*switch the node on\.\n$/)
     expect(stderr).not.toContain('retire')
   })
 

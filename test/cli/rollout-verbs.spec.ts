@@ -229,7 +229,8 @@ esac`
     const ran = await watch('--host', 'far', '--socket', socket).finally(() => vi.unstubAllEnvs())
     expect(ran).toMatchObject({
       code: 0,
-      stderr: expect.stringMatching(/may be rebooting\nAll machines have image 0\.3\.0\.\n$/),
+      stderr: expect.stringMatching(/may be rebooting\n$/),
+      stdout: expect.stringMatching(/^All machines have image 0\.3\.0\./),
     })
   })
 
@@ -274,7 +275,7 @@ esac`
     site.agent.answer({ '/v1/rollout': () => answers.shift() })
     expect(await watch()).toMatchObject({
       code: 0,
-      stderr: 'Waiting up to 15 seconds for h2 to answer.\nAll machines have image 0.3.0.\n',
+      stderr: 'Waiting up to 15 seconds for h2 to answer.\n',
     })
   })
 

@@ -113,7 +113,7 @@ describe('spec', () => {
       '--operator-key',
       key,
     )
-    expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining('`muster wait plan=5`') })
+    expect(ran).toMatchObject({ code: 3, stderr: expect.stringMatching(/^Pending: .*To withdraw it/s) })
     const order = agent.requests.filter(({ method }) => method === 'POST')
     expect(order).toHaveLength(1)
     const { signed } = JSON.parse(order[0]!.body) as { signed: string }

@@ -56,7 +56,7 @@ const upgrade = (...words: readonly string[]) => site.sign('rollout', 'start', '
 it('brings an image to one machine, orders it for all, and waits until they have it', async () => {
   const words = ['--max-unavailable', '2', '--check', 'true', '--without', 'h5', '-o', 'json']
   const { code, stdout, stderr } = await upgrade(...words)
-  expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringMatching(/100 %.*\nAll have it\.\n$/s) })
+  expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringMatching(/100 %, [\d.]+ MB sent\n$/) })
   const { imageId } = image.manifest
   expect(site.orders).toMatchObject([
     {
@@ -261,7 +261,7 @@ it('goes on after ^C, and says so', async () => {
   await vi.waitFor(() => expect(site.orders).toHaveLength(1), 10_000)
   stop.abort('SIGINT')
   expect(await ran).toMatchObject({
-    code: 1,
+    code: 3,
     stderr: expect.stringContaining('The rollout of image 0.3.0 continues in the background.'),
   })
 })

@@ -48,19 +48,20 @@ describe('a value that only the node vouches for', () => {
     const clusterId = ''
     const cluster = { networkId, epoch, clusterId, operators, operatorKey: operators[0], level: 5 }
     site.agent.answer({
-      '/v1/access': {
+      '/v1/access': () => ({
         ...cluster,
         admission: 'open',
         serial: 0,
         applied: 0,
         secret: '',
         self: { nodeId: machine('h1').nodeId },
-        guests: [{ nodeId: pending, hostname: 'edge' }],
+        guests: posted() === 0 ? [{ nodeId: pending, hostname: 'edge' }] : [],
         banned: [{ nodeId: machine('h3').nodeId, name: 'h3' }],
-      },
+      }),
       '/v1/members': {
         items: [
           { nodeId: h2, name: 'h2', hostname: 'h2', role: 'worker', endpoints: ['/ip4/192.0.2.2/tcp/1'] },
+          { nodeId: pending, name: '', hostname: 'edge', role: '', liveness: 'alive' },
         ],
       },
       '/v1/spec': { ...cluster, source: 'plan', operatorSerial: 0, spec: defaultSpec, ordered: null },
@@ -100,7 +101,7 @@ describe('a value that only the node vouches for', () => {
   it('is not needed to admit by fingerprint', async () => {
     const events: ClientEvent[] = []
     await clientWith().admit([fingerprint(pending)], { onEvent: (event) => events.push(event) })
-    expect(events).toMatchObject([{ type: 'admitted', node: { nodeId: pending } }])
+    expect(events).toMatchObject([{ type: 'submitting' }, { type: 'admitted', node: { nodeId: pending } }])
     expect(posted()).toBe(1)
   })
 })

@@ -4,7 +4,7 @@ import type { S3Target } from '../../core/ports.ts'
 import { readPart, unlessMissing } from '../../system/files.ts'
 import { readBody } from '../../system/http.ts'
 import type { Environment } from '../../system/proxy.ts'
-import { Refusal } from '../../system/refusal.ts'
+import { despiteResets, Refusal } from '../../system/refusal.ts'
 import { type OffsiteInit, requireRoom } from './offsite.ts'
 import type { S3Pool } from './s3.ts'
 import { onShare } from './share.ts'
@@ -83,7 +83,7 @@ export class StatusReader implements Disposable {
     const signal = AbortSignal.any([this.#signal, limit])
     try {
       const read = { name, signal, environment: this.#environment, pool: this.#pool }
-      const stored = await readBody(s3.getObject(target, read), this.#bytesMax)
+      const stored = await despiteResets(() => readBody(s3.getObject(target, read), this.#bytesMax), signal)
       this.#failures.delete(target.endpoint)
       return stored ?? 'oversized'
     } catch (cause) {

@@ -103,7 +103,12 @@ banned node, or one of its addresses; \`muster access\` lists them. The node its
     run: async (invocation) => {
       const admission = invocation.words[0] as Admission
       const result = await setAdmission(invocation, admission)
-      return reportOutcome(invocation, result, `admission is ${admission}: ${nextSteps[admission]}`, 'set the previous policy through the same node')
+      return reportOutcome(
+        invocation,
+        result,
+        `admission is ${admission}: ${nextSteps[admission]}`,
+        'set the previous policy through the same node',
+      )
     },
   },
   {
@@ -137,7 +142,10 @@ into the configuration and install media of new machines.`,
     examples: ['muster token rotate'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      return reportRotation(invocation, await printingNewToken(invocation, (options) => client.rotateToken(options)))
+      return reportRotation(
+        invocation,
+        await printingNewToken(invocation, (options) => client.rotateToken(options)),
+      )
     },
   },
   {
@@ -242,7 +250,11 @@ async function changeOperatorKeys(
       )
   }
   const count = result.operators.length
-  return reportOutcome(invocation, result, `the cluster has ${count} operator ${count === 1 ? 'key' : 'keys'}`)
+  return reportOutcome(
+    invocation,
+    result,
+    `the cluster has ${count} operator ${count === 1 ? 'key' : 'keys'}`,
+  )
 }
 
 async function newVoucher(invocation: Invocation): Promise<void> {

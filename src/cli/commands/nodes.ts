@@ -42,7 +42,11 @@ node, run \`muster node leave\` on it instead. A node that comes back before it 
 dropped; one that comes back later rejoins. The command waits until the node is removed, and
 exits with 3 if the request is still pending. Needs the operator key.`,
     positionals: [{ name: 'NODE' }],
-    flags: { timeout: timeFlag('600', 'how long to wait, in seconds or as 10m'), ...signingFlags, ...agentFlags },
+    flags: {
+      timeout: timeFlag('600', 'how long to wait, in seconds or as 10m'),
+      ...signingFlags,
+      ...agentFlags,
+    },
     examples: ['muster node remove edge-3'],
     run: async (invocation) => {
       const client = await clientOf(invocation)

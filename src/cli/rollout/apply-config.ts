@@ -3,7 +3,7 @@ import { configDigests, isConfigUnseen, noteApplied, noteSeen } from '../../clie
 import { layout } from '../../client/folder/site-folder.ts'
 import { printable } from '../../client/review.ts'
 import { refuseOtherFile, saveRequest } from '../../client/rollout/request-file.ts'
-import type { SpecChange } from '../../client/spec-changes.ts'
+import { settingDigest, type SpecChange } from '../../client/spec-changes.ts'
 import type { ConfigPreview } from '../../client/types.ts'
 import type { SiteChange } from '../../config/index.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
@@ -65,6 +65,8 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
         `Copied to ${site.path('config')}. Its previous text is in ${layout.configReplaced}.\n`,
       )
     await noteSeen(site, 'config', configDigests(text))
+    const settings = preview.settings.map(({ key, to }) => settingDigest(key, to))
+    if (settings.length > 0) await noteSeen(site, 'spec', settings)
     const code = await send()
     if (code === 0 && exported === undefined) await noteApplied(site, text)
     return code

@@ -27,7 +27,10 @@ export function rolloutOptionsOf(
 }
 
 /** Returns 3, and says so, unless the voters have applied the last request. */
-export async function reportRequest(invocation: Invocation, { serial, applied }: RolloutResource): Promise<ExitCode> {
+export async function reportRequest(
+  invocation: Invocation,
+  { serial, applied }: RolloutResource,
+): Promise<ExitCode> {
   if (serial <= applied) return 0
   const { conditions } = await statusOf(invocation)
   const noQuorum = conditions.find(({ type, status }) => type === 'VotersQuorum' && status === 'false')
@@ -81,9 +84,10 @@ export class RolloutView {
     const { signal, terminal } = this.#invocation
     try {
       const { outcome, rollout } = await call
-      // The table begins with the same headline.
-      if (this.#screen !== undefined) this.#show(rollout)
-      else
+      // The table on stdout begins with the same line, which only a failure needs on stderr too.
+      const isRepeated = outcome !== 'failed' && ['table', 'wide'].includes(formatOf(this.#invocation))
+      if (this.#screen !== undefined || !isRepeated) this.#show(rollout)
+      if (this.#screen === undefined)
         await printResource(terminal, formatOf(this.#invocation), rollout, (view) =>
           rolloutText(rollout, view),
         )
@@ -109,7 +113,12 @@ export class RolloutView {
     this.#lastLine = line
   }
 
-  #showUpload({ release, share, source, sentBytes = 0 }: Extract<ClientEvent, { readonly type: 'upload' }>): void {
+  #showUpload({
+    release,
+    share,
+    source,
+    sentBytes = 0,
+  }: Extract<ClientEvent, { readonly type: 'upload' }>): void {
     const { stderr } = this.#invocation.terminal
     const line = `${source === undefined ? 'Uploading' : 'The node is pulling'} image ${release.version}: ${Math.floor(share * 100)} %${sentBytes > 0 ? `, ${(sentBytes / 1e6).toFixed(1)} MB sent` : ''}`
     const tenths = Math.floor(share * 10)

@@ -74,7 +74,9 @@ export function buildRelease(options: BuildOptions, key: KeyObject, destination:
       images.push(await collector.add(image))
       const blobs = Math.max(...Object.values(images.at(-1)!.platforms).map((each) => each.blobs.length))
       if (blobs > appLimits.blobsPerImage)
-        throw cannotBuild(`${image.name} has ${blobs - 1} layers, and the limit is ${appLimits.blobsPerImage - 1}`)
+        throw cannotBuild(
+          `${image.name} has ${blobs - 1} layers, and the limit is ${appLimits.blobsPerImage - 1}`,
+        )
     }
     requireWithinLimits({ ...draft.index, images })
     const signed = signIndex({ ...draft.index, images }, key)
@@ -161,7 +163,9 @@ export async function draftOf(
     ...image,
   }))
   if (images.length > appLimits.images)
-    throw cannotBuild(`it has ${images.length} images, and a release holds at most ${appLimits.images}. Split the application`)
+    throw cannotBuild(
+      `it has ${images.length} images, and a release holds at most ${appLimits.images}. Split the application`,
+    )
   for (const [architecture, path] of programs?.linux ?? [])
     helm[architecture] = await store.addBlob(createReadStream(path, { highWaterMark: 4 * 2 ** 20 }))
   return { index, images }

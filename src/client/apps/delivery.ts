@@ -70,7 +70,11 @@ export async function openDelivery(source: string, options: AppOptions): Promise
 }
 
 /** Throws ERR_USAGE. */
-async function refuseUnusedValues({ parts }: AppRelease, values: SiteValues['values'], read: ReadChunk): Promise<void> {
+async function refuseUnusedValues(
+  { parts }: AppRelease,
+  values: SiteValues['values'],
+  read: ReadChunk,
+): Promise<void> {
   for (const { name, chart } of parts.filter((part) => /^\s*[^#\s]/m.test(values[part.name] ?? ''))) {
     const chunks = await Promise.all(decodeChunks(await read(chart.list)).map(({ id }) => read(id)))
     if (orElse(() => hasOnlyManifests(Buffer.concat(chunks)), false))

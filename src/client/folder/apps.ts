@@ -43,7 +43,8 @@ async function refuseUnread(site: SiteFolder, name: string): Promise<void> {
     (valuesFile.test(file) && !files.includes(file.replace(/\.yml$|$/, '.yaml')))
   const unread = files.find((file) => !isRead(file) && !ofNoConcern.test(file))
   if (unread === undefined) return
-  const detail = 'muster would ignore it. The values of a part go into one file, PART.yaml, so rename or remove it'
+  const detail =
+    'muster would ignore it. The values of a part go into one file, PART.yaml, so rename or remove it'
   throw usage(`${join(directory, unread)}: ${detail}`)
 }
 

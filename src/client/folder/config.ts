@@ -32,7 +32,11 @@ export async function saveSecrets(
 }
 
 /** Writes the values that a spec has for these keys to site.yaml. Returns false if the file cannot state them. */
-export async function saveSettings(site: SiteFolder, spec: ClusterSpec, keys: readonly string[]): Promise<boolean> {
+export async function saveSettings(
+  site: SiteFolder,
+  spec: ClusterSpec,
+  keys: readonly string[],
+): Promise<boolean> {
   const { fileWithSettings } = await import('../rollout/config-settings.ts')
   const changed = fileWithSettings(ownText(site), spec, keys)
   if (changed === undefined) return false

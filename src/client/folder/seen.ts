@@ -21,7 +21,7 @@ import { ownConfig } from './tokens.ts'
 /** Edits between two applies. */
 const digestsMax = 100
 
-/** `printed` is for a file outside the folder, and `spec` for the values that `muster spec` has written to the file. */
+/** `printed` is for a file outside the folder, and `spec` for the cluster settings that this copy has signed. */
 export type Subject = 'config' | 'printed' | 'spec' | `app/${string}`
 
 /** What a node's file and a rollout's request say of this text. */
@@ -49,7 +49,6 @@ export function noteSeen(
 export async function noteApplied(site: SiteFolder, text: string): Promise<void> {
   await noteSeen(site, 'config', configDigests(text), true)
   await noteSeen(site, 'printed', [], true)
-  await noteSeen(site, 'spec', [], true)
 }
 
 /** Notes the folder's present files. */

@@ -99,7 +99,9 @@ export class SiteFolder {
 
   /** As `stored`, for a setting that goes into Git: a path that was typed as a relative one stays relative. */
   shared(path: string, isRelative = !isAbsolute(path)): string {
-    return isRelative ? relative(this.directory, resolve(path)).replaceAll(sep, '/') || '.' : this.stored(path)
+    return isRelative
+      ? relative(this.directory, resolve(path)).replaceAll(sep, '/') || '.'
+      : this.stored(path)
   }
 
   /** The text of a file in the folder, with Unix line ends; undefined if it is missing. */

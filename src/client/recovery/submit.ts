@@ -78,7 +78,9 @@ function stillHeld(refusal?: Error): MusterError {
   return new MusterError(
     'ERR_PENDING',
     {
-      detail: refusal ? `${detail}, and it refuses another one now. ${refusal.message.replace(/\.$/, '')}` : detail,
+      detail: refusal
+        ? `${detail}, and it refuses another one now. ${refusal.message.replace(/\.$/, '')}`
+        : detail,
       remedy:
         'It takes effect when they are back, unless the plan changes first. `muster why` lists it until then. To withdraw it, make any other change through another node.',
     },

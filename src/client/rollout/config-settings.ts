@@ -67,7 +67,8 @@ export function settingsToApply(
   // What the file does not mention may come from a node's own file, or from `spec set` outside a site folder.
   const isStated = ({ key }: SpecChange): boolean =>
     keysOf(after.implied, after.spec).includes(key) ||
-    (!key.includes('Args.') && Object.keys(fileSettingsOf(after.spec, [key])).some((one) => after.keys.has(one)))
+    (!key.includes('Args.') &&
+      Object.keys(fileSettingsOf(after.spec, [key])).some((one) => after.keys.has(one)))
   const changes = specChanges(cluster.spec, after.spec)
     .filter((change) => edited.includes(change.key) || isStated(change) || isKnown(change))
     // Bootstrap has fixed the others, and an edit of one is refused with the file.
@@ -79,16 +80,23 @@ export function settingsToApply(
       cluster.spec,
       unknown.map(({ key }) => key),
     ),
-  ).map(([key, value]) => (key.endsWith('_args') ? `other ${key}` : `${key}: ${JSON.stringify(value).replaceAll('"', '')}`))
+  ).map(([key, value]) =>
+    key.endsWith('_args') ? `other ${key}` : `${key}: ${JSON.stringify(value).replaceAll('"', '')}`,
+  )
   throw refused(
     `the cluster has ${lines.join(', ')}, as \`muster spec show\` prints. Put that into the file to keep it, or pass --force to overwrite it`,
   )
 }
 
 /** A file with the values that a spec has for these keys; undefined if its token or other keys contradict them. */
-export function fileWithSettings(text: string, spec: ClusterSpec, keys: readonly string[]): string | undefined {
+export function fileWithSettings(
+  text: string,
+  spec: ClusterSpec,
+  keys: readonly string[],
+): string | undefined {
   const changed = withSpec(text, spec, keys)
-  if (changed === undefined || !readConfig([{ path: '', text: changed }], 'agent', [tokenRule]).config) return undefined
+  if (changed === undefined || !readConfig([{ path: '', text: changed }], 'agent', [tokenRule]).config)
+    return undefined
   return specChanges(specInFile(changed), spec).some(({ key }) => keys.includes(key)) ? undefined : changed
 }
 

@@ -6,7 +6,13 @@ import { configRelease } from '../../os/site-config/config-release.ts'
 import { withLaterToken } from '../../os/site-config/later-token.ts'
 import type { Session } from '../session.ts'
 import { takeSettings } from '../spec.ts'
-import type { ConfigPreview, RolloutOptions, RolloutResult, SettingsOptions, StrategyOptions } from '../types.ts'
+import type {
+  ConfigPreview,
+  RolloutOptions,
+  RolloutResult,
+  SettingsOptions,
+  StrategyOptions,
+} from '../types.ts'
 import { validateConfig } from '../validate-config.ts'
 import { assessSiteConfig, hasRotatedToken } from './config-impact.ts'
 import { settingsToApply, specInFile } from './config-settings.ts'
@@ -50,7 +56,9 @@ export async function exportConfig(
 ): Promise<string> {
   const { current, wanted, keys } = await checked(session, text, options)
   if (keys.length > 0)
-    throw usage(`an export cannot change cluster settings (${keys.join(', ')}): run \`muster spec set\` first`)
+    throw usage(
+      `an export cannot change cluster settings (${keys.join(', ')}): run \`muster spec set\` first`,
+    )
   if (isRequested(current, wanted))
     throw usage('this configuration was already requested, so there is nothing to export')
   warnOfEffects(session, current, wanted, options)
@@ -67,7 +75,11 @@ async function checked(
   session: Session,
   text: string,
   options: StrategyOptions & SettingsOptions,
-): Promise<{ readonly current: RolloutResource; readonly wanted: NewRelease; readonly keys: readonly string[] }> {
+): Promise<{
+  readonly current: RolloutResource
+  readonly wanted: NewRelease
+  readonly keys: readonly string[]
+}> {
   validate(session, text)
   const key = await session.key()
   const current = await readClusterRollout(session)
@@ -126,11 +138,12 @@ async function previewOf(
     apiVersion,
     kind: 'ConfigPreview',
     changes,
-    settings: settingsToApply(text, { text: before, spec: spec.spec, admission }, options)
-      .map(({ key, from, to }) => {
+    settings: settingsToApply(text, { text: before, spec: spec.spec, admission }, options).map(
+      ({ key, from, to }) => {
         const name = key.split('.').at(-1)
         return { key, from: withoutSecrets(from, name), to: withoutSecrets(to, name) }
-      }),
+      },
+    ),
     items: items.map(({ nodeId, name, role, system }) => {
       const effect = system === null ? restartsAgents && 'agent-restarts' : restartsMachines && 'restarts'
       return { nodeId, name, role, consequence: without.includes(nodeId) ? 'left-out' : effect || 'nothing' }

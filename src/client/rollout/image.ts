@@ -105,7 +105,8 @@ async function upload(session: Session, image: FoundImage): Promise<void> {
   const { release } = image
   const from = 'key' in image ? { source: image.reference } : {}
   let sentBytes = 0
-  const onProgress = (share: number): void => session.emit({ type: 'upload', release, share, sentBytes, ...from })
+  const onProgress = (share: number): void =>
+    session.emit({ type: 'upload', release, share, sentBytes, ...from })
   const read = async (chunk: string): Promise<Uint8Array> => {
     const bytes = 'offer' in image ? await image.offer.read(chunk) : undefined
     sentBytes += bytes?.length ?? 0

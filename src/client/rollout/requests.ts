@@ -65,7 +65,9 @@ async function changeRollout(
     after.serial === submitted.serial &&
     after.applied === submitted.serial &&
     (['isPaused', 'pace', 'without'] as const).some(
-      (name) => name in wanted && !sameData(rolloutSettingsOf(after)[name], rolloutSettingsOf({ ...after, ...wanted })[name]),
+      (name) =>
+        name in wanted &&
+        !sameData(rolloutSettingsOf(after)[name], rolloutSettingsOf({ ...after, ...wanted })[name]),
     )
   if (isLost) throw conflict()
   return after

@@ -31,7 +31,10 @@ export function pendingBans(
   const current = pending.filter(({ statement }) => statement.after === banned.length)
   const safe = current.find(({ statement }) => !quorumLostBy(statement.subjects, parent, members))
   if (safe !== undefined) return { bans: [safe], waits: [] }
-  return { bans: [], waits: current.map(({ statement }) => ({ code: 'ban-unsafe', nodes: statement.subjects })) }
+  return {
+    bans: [],
+    waits: current.map(({ statement }) => ({ code: 'ban-unsafe', nodes: statement.subjects })),
+  }
 }
 
 /** Undefined if the voters and etcd keep their quorum without these nodes. */
@@ -42,7 +45,9 @@ export function quorumLostBy(
 ): LostQuorum | undefined {
   const { header, body } = plan
   const banned = [...accessOf(body).banned, ...subjects]
-  const there = new Set(members.flatMap((one) => (isPresent(one) && !hasHalted(one) ? one.record.nodeId : [])))
+  const there = new Set(
+    members.flatMap((one) => (isPresent(one) && !hasHalted(one) ? one.record.nodeId : [])),
+  )
   const quorumOf = (of: LostQuorum['of'], ids: readonly NodeId[]): LostQuorum => ({
     of,
     left: ids.filter((id) => !banned.includes(id) && there.has(id)).length,

@@ -99,14 +99,20 @@ export async function dryRun(api: AdminApi, object: Rendered, sender: Sender): P
   }
   const verdict = await verdictOf()
   const clashingEdits = verdict === 'client-side' && live ? editsBehind(applied, live) : []
-  return { object, live, verdict, message: messageIn(telling), ...(clashingEdits.length > 0 && { clashingEdits }) }
+  return {
+    object,
+    live,
+    verdict,
+    message: messageIn(telling),
+    ...(clashingEdits.length > 0 && { clashingEdits }),
+  }
 }
 
 /** The manual edits beside the fields that the API has refused. A client-side apply would keep them too. */
 function editsBehind({ body }: KubeAnswer, live: Rendered): readonly string[] {
   const plain = (path: string): string => `${path.replaceAll(/\[[^\]]*\]/g, '')}.`
-  const places = itemsOf(fieldsOf(fieldsOf(body)['details'])['causes']).flatMap((cause) =>
-    plain(textOf(fieldsOf(cause)['field']) ?? '').match(/^.+\..+\.(?=[^.]+\.$)/) ?? [],
+  const places = itemsOf(fieldsOf(fieldsOf(body)['details'])['causes']).flatMap(
+    (cause) => plain(textOf(fieldsOf(cause)['field']) ?? '').match(/^.+\..+\.(?=[^.]+\.$)/) ?? [],
   )
   return manualEditsIn(live).filter((edit) => places.some((place) => plain(edit).startsWith(place)))
 }

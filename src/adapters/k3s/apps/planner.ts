@@ -95,7 +95,11 @@ export class Planner {
     const objects =
       target === undefined
         ? without(
-            edited(rendering.objects, { ...release, isTested: part.isTested, secretDigests: request.secretDigests }),
+            edited(rendering.objects, {
+              ...release,
+              isTested: part.isTested,
+              secretDigests: request.secretDigests,
+            }),
             running === 0 && last ? await this.#passwordsIn(rendering.objects) : [],
             namespace,
           )
@@ -291,7 +295,11 @@ function unsure(trials: readonly Trial[], early: readonly Trial[], isPreceded: b
 }
 
 /** Throws ERR_APP_REFUSED if Helm would fail at this object. */
-function judge({ object, verdict, message, clashingEdits = [] }: Trial, part: AppPart, isReplaceable: boolean): void {
+function judge(
+  { object, verdict, message, clashingEdits = [] }: Trial,
+  part: AppPart,
+  isReplaceable: boolean,
+): void {
   const refuse = (advice: string): never => {
     throw refused(`Kubernetes refuses ${titleOf(object)}: ${message?.slice(0, 500)}. ${advice}`)
   }
@@ -299,7 +307,9 @@ function judge({ object, verdict, message, clashingEdits = [] }: Trial, part: Ap
   if (verdict === 'unknown-kind')
     throw refused(`Kubernetes does not serve ${object.apiVersion}, which ${titleOf(object)} needs`)
   if (clashingEdits.length > 0)
-    refuse(`That is because of an edit with kubectl, of ${listed(clashingEdits, 3)}. Undo it, or delete the object`)
+    refuse(
+      `That is because of an edit with kubectl, of ${listed(clashingEdits, 3)}. Undo it, or delete the object`,
+    )
   if (verdict === 'invalid') refuse(`If only this check is wrong, ${set('validate: false')}`)
   if (verdict === 'lenient' && !part.isClientSide)
     refuse(`To drop such fields as Helm 3 did, ${set('server_side: false')}`)

@@ -65,7 +65,10 @@ export async function requestOf(
   if (secrets === '') return request
   const { secretDigests } = await import('../../../apps/secrets.ts')
   // The first key stays when others are added, so only a new value changes a digest.
-  return { ...request, secretDigests: secretDigests(await secretsOf(record, deployment), record.secretsKeys[0]!) }
+  return {
+    ...request,
+    secretDigests: secretDigests(await secretsOf(record, deployment), record.secretsKeys[0]!),
+  }
 }
 
 /** The site's Secrets that the wanted version drops. A rollback drops none: its version may have had one from elsewhere. */

@@ -17,7 +17,7 @@ const restartHoldMs = 120_000
 
 export interface OwnNodeInit extends Uses<'logger' | 'now'> {
   readonly nodes: KubeNodes
-  readonly agent: Pick<Agent, 'view' | 'request'>
+  readonly agent: Pick<Agent, 'request' | 'view' | 'storeFailure'>
   readonly evacuate?: VolumesFeature['evacuate'] | undefined
   readonly board?: OperationBoard | undefined
 }
@@ -99,10 +99,15 @@ export class OwnNode {
     const { agent } = this.#init
     const view = agent.view()
     const { storeFailure } = agent
-    if (view.own.left && storeFailure !== undefined) return { accepted: true, reason: unsaved, message: storeFailure }
+    if (view.own.left && storeFailure !== undefined)
+      return { accepted: true, reason: unsaved, message: storeFailure }
     if (view.own.left) return agent.request({ kind: 'leave', cancel: false })
     const verdict = mayLeave(view.self, view.chain.newest?.plan, view.membership)
-    if (!verdict.accepted || storeFailure !== undefined || !(this.#isLeaving() || this.#beginLeaving(limitMs))) {
+    if (
+      !verdict.accepted ||
+      storeFailure !== undefined ||
+      !(this.#isLeaving() || this.#beginLeaving(limitMs))
+    ) {
       this.stay()
       return agent.request({ kind: 'leave', cancel: false })
     }

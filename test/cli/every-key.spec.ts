@@ -1,0 +1,195 @@
+// Changes every key of the schema in turn on a running site. Each must take effect, or be named.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { newNetwork } from '../../src/client/operator.ts'
+import { assessSiteConfig } from '../../src/client/rollout/config-impact.ts'
+import { fileWithSettings, settingsToApply, specInFile } from '../../src/client/rollout/config-settings.ts'
+import { specChanges } from '../../src/client/spec-changes.ts'
+import { validateConfig } from '../../src/client/validate-config.ts'
+import { newVoucher } from '../../src/components/vouchers.ts'
+import { configSchema } from '../../src/config/index.ts'
+import type { JsonSchema } from '../../src/config/json-schema.ts'
+import { fieldsOf } from '../../src/core/model/json.ts'
+import { sameData } from '../../src/core/model/same-data.ts'
+import { defaultSpec } from '../../src/core/model/spec.ts'
+import { messageOf } from '../../src/errors/index.ts'
+import { networkOf } from '../../src/os/site-config/later-token.ts'
+import { FakeSite } from './fake-site.ts'
+
+const { token, operatorKey } = newNetwork({ name: 'site' })
+const sshKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGb0cGv6BSyAkyAt3LCqNzAzCFh2c6l+fGpC4PvQmB8N'
+const base = { muster: { token }, ssh_authorized_keys: [sshKey] }
+
+/** What a key needs beside it, by the beginning of its name. */
+const neighbours: Readonly<Record<string, unknown>> = {
+  'muster.address_': { 'muster.address': '192.0.2.20' },
+  'muster.k3s.api_': { 'muster.k3s.api_address': '192.0.2.11' },
+  'muster.alerts.': { 'muster.alerts.webhook_url': 'https://example.org/topic' },
+  'muster.bootstrap.tolerate': { 'muster.bootstrap.expect': 5 },
+  'muster.bootstrap.slack': { 'muster.bootstrap.expect': 9, 'muster.bootstrap.tolerate': 1 },
+  'muster.discovery.dht_': { 'muster.discovery.dht': 'public' },
+  'muster.backup.': {
+    'muster.backup.s3': {
+      endpoint: 'https://s3.example.org',
+      bucket: 'one',
+      access_key_id: 'a',
+      secret_access_key: 'b',
+    },
+  },
+  'kubevip.': { 'kubevip.eip': '192.0.2.11' },
+  'users.': { 'users.0.name': 'till' },
+  'wifi.': { wifi: { ssid: 'shop', password: 'long-enough', country: 'PT' } },
+  'write_files.': { 'write_files.0.path': '/etc/one' },
+}
+
+/** Where neither the schema's examples nor its type give a valid value. */
+const values: Readonly<Record<string, unknown>> = {
+  'muster.token': newNetwork({ name: 'other' }).token,
+  'muster.bootstrap.voters': [`12D3KooW${'a'.repeat(44)}`],
+  'muster.voucher': newVoucher({
+    networkId: networkOf(token)!,
+    machines: 3,
+    until: new Date(Date.now() + 1e9),
+    operator: operatorKey.privateKeyText,
+  }),
+  'muster.addresses.ipv4': '10.99.0.0/16',
+  'muster.k3s.cluster_cidr': '10.99.0.0/16',
+  'muster.k3s.service_cidr': '10.99.0.0/16',
+  'muster.k3s.cluster_dns': '10.43.0.11',
+  'muster.k3s.disable': ['traefik'],
+  'muster.backup.offsite_interval': '2h',
+  'muster.roles': ['worker'],
+  'muster.timers.probe_timeout': '400ms',
+}
+
+/** They are read before a machine has joined, so a running site has no use for them, and its next machine has. */
+const forNewMachines = /^(install\.|muster\.(bootstrap\.|voucher$)|p2p\.minimum_nodes$)/
+
+/** k0s is refused once it is switched on, and `name` only describes the file. */
+const withoutMeaning = /^(k0s(-worker)?\.|name$)/
+
+function keysOf(schema: JsonSchema, path = ''): readonly (readonly [string, JsonSchema])[] {
+  const { properties, items, additionalProperties: each } = schema
+  if (properties) return Object.entries(properties).flatMap(([key, inner]) => keysOf(inner, `${path}.${key}`))
+  if (items?.properties) return keysOf(items, `${path}.0`)
+  if (typeof each === 'object' && each.items?.properties) return keysOf(each, `${path}.boot`)
+  return [[path.slice(1), schema]]
+}
+
+function candidatesOf(key: string, schema: JsonSchema): readonly unknown[] {
+  if (key in values) return [values[key]]
+  const texts = [
+    'other',
+    '/etc/other',
+    '7m',
+    '3Mbit',
+    'https://other.example.org',
+    'DE',
+    'Europe/Lisbon',
+    'de_DE.UTF-8',
+  ]
+  const byType: Readonly<Record<string, readonly unknown[]>> = {
+    boolean: [true, false],
+    integer: [5, 1, schema.maximum ?? 5_000],
+    string: texts,
+    array: [['other'], ['/srv/other'], ['--other=1']],
+    object: [{ OTHER: 'value' }],
+  }
+  return [
+    ...(schema.examples ?? []),
+    ...(schema.enum ?? byType[schema.type ?? ''] ?? Object.values(byType).flat()),
+  ]
+}
+
+function textOf(settings: object): string {
+  const set = (tree: unknown, [key, ...rest]: readonly string[], value: unknown): unknown => {
+    if (key === undefined) return value
+    if (key === '0') return [set(Array.isArray(tree) ? tree[0] : undefined, rest, value)]
+    return { ...fieldsOf(tree), [key]: set(fieldsOf(tree)[key], rest, value) }
+  }
+  const tree = Object.entries(settings).reduce<unknown>(
+    (all, [key, value]) => set(all, key.split('.'), value),
+    base,
+  )
+  return `#cloud-config\n${JSON.stringify(tree)}\n`
+}
+
+type Fate = 'nodes' | 'spec' | 'refused' | 'named' | 'invalid' | 'nothing'
+
+/** What becomes of a key, with the first of its values that does anything. */
+function fateOf(key: string, schema: JsonSchema): { readonly fate: Fate; readonly text: string } {
+  const beside = Object.assign(
+    {},
+    ...Object.entries(neighbours).flatMap(([start, more]) => (key.startsWith(start) ? more : [])),
+  ) as object
+  const before = textOf(beside)
+  const spec = specInFile(before) ?? defaultSpec
+  const fateWith = (text: string): Fate => {
+    const { config, diagnostics } = validateConfig([{ path: 'site.yaml', text }])
+    if (config === undefined) return 'invalid'
+    try {
+      const cluster = { text: before, spec: { networkId: networkOf(token)!, spec }, level: 6 }
+      const { restartsMachines } = assessSiteConfig(text, cluster)
+      if (settingsToApply(text, { text: before, spec, admission: 'open' }, {}).length > 0) return 'spec'
+      if (restartsMachines) return 'nodes'
+    } catch (error) {
+      // The refusal has the key as a file or as the spec spells it.
+      const words = messageOf(error).replaceAll(/[_-]/g, '').toLowerCase()
+      expect(words, key).toMatch(new RegExp(`${key.split(/[._-]/).at(-1)}|token|k3s\\.`))
+      return 'refused'
+    }
+    return diagnostics.some(({ path }) => path !== '' && `${key}.`.startsWith(`${path}.`))
+      ? 'named'
+      : 'nothing'
+  }
+  let found: { readonly fate: Fate; readonly text: string } = { fate: 'invalid', text: before }
+  for (const value of candidatesOf(key, schema)) {
+    const text = textOf({ ...beside, [key]: value })
+    const fate = fateWith(text)
+    if (fate !== 'invalid') found = { fate, text }
+    if (fate !== 'invalid' && fate !== 'nothing') break
+  }
+  return found
+}
+
+let fates: readonly { readonly key: string; readonly fate: Fate; readonly text: string }[]
+const site = new FakeSite()
+beforeAll(async () => {
+  fates = keysOf(configSchema()).map(([key, schema]) => ({ key, ...fateOf(key, schema) }))
+  await site.listen()
+}, 120_000)
+afterAll(() => site.agent.close())
+
+const keysWith = (wanted: Fate): readonly string[] =>
+  fates.flatMap(({ key, fate }) => (fate === wanted ? key : []))
+
+it('no key is ignored in silence', () => {
+  expect(keysWith('nothing').filter((key) => !forNewMachines.test(key) && !withoutMeaning.test(key))).toEqual(
+    [],
+  )
+})
+
+it("each of muster's own keys was tried with a valid value", () => {
+  expect(keysWith('invalid').filter((key) => key.startsWith('muster.'))).toEqual([
+    // The file has a token already.
+    'muster.token_file',
+  ])
+})
+
+it('`config apply` signs every cluster setting, and `spec set` can write each to the file', async () => {
+  const path = join(site.agent.directory, 'site.yaml')
+  const settings = fates.filter(({ fate }) => fate === 'spec')
+  expect(settings.length).toBeGreaterThan(15)
+  site.onOrder = ({ serial }) => ({ applied: serial, state: 'done', reason: 'Done', message: 'All have it.' })
+  site.siteConfig = { text: textOf({}) }
+  for (const { key, text } of settings) {
+    site.spec = { networkId: networkOf(token)!, spec: defaultSpec }
+    writeFileSync(path, text, { mode: 0o600 })
+    const { code, stderr } = await site.sign('config', 'apply', '--file', path)
+    const wanted = specInFile(text)!
+    expect([key, code, specChanges(site.spec.spec, wanted)], stderr).toEqual([key, 0, []])
+    const keys = specChanges(defaultSpec, wanted).map((change) => change.key)
+    expect(sameData(specInFile(fileWithSettings(textOf({}), wanted, keys) ?? ''), wanted), key).toBe(true)
+  }
+})
