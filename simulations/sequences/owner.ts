@@ -1,4 +1,5 @@
 import { readOperatorKey } from '../../src/components/keys.ts'
+import { persistRetryMs } from '../../src/agent/event-loop.ts'
 import { errorText } from '../../src/errors/index.ts'
 import {
   type Beliefs,
@@ -218,6 +219,7 @@ export class Owner {
       readOnlyPaths.clear()
       this.site.lan.isolate(undefined)
       this.site.tell(`${on.name} is repaired`)
+      await sleep(persistRetryMs)
     }
     let output = await typed
     await freed

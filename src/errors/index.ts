@@ -211,6 +211,11 @@ const catalogue = {
     hint: 'Switch on one of the nodes that were in the cluster before. If that machine is yours, pass `--host admin@ADDRESS`. If all others are gone for good, run `muster site forget-cluster`.',
     exitCode: 1,
   },
+  ERR_SITE_SETTINGS: {
+    message: 'The file and the cluster disagree: {detail}.',
+    hint: 'Nothing was applied. See docs/guides/changing.md#cluster-settings.',
+    exitCode: 1,
+  },
   ERR_SITE_CHANGED: {
     message: 'The site has other {subject} than this copy of the folder has ever seen.',
     hint: 'Get that change with `git pull`. {remedy} To overwrite it, pass --force. Nothing was applied.',

@@ -74,12 +74,12 @@ for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path";
 
   step('it is restored, although the data and its backup do not fit together', async () => {
     if (nodes > 1) {
-      await lab.cutPower(database.databaseHost(lab))
+      const dead = database.databaseHost(lab)
       await lab.add()
-      const spare = lab.hosts.at(-1)!.name
-      await expect.poll(() => database.succeed(lab, ['kubectl', 'get', 'nodes']), { timeout: 120_000, interval: 2_000 }).toMatch(new RegExp(`${spare} +Ready`))
-      await shrink(spare)
-      await database.keepsRows(lab, () => database.signed(lab, 'volume', 'move', database.claim, '--to', spare, '--force'))
+      await settled(lab, database.hostsOn(lab), nodes)
+      await shrink('h4')
+      await lab.cutPower(dead)
+      await database.keepsRows(lab, () => database.signed(lab, 'volume', 'move', database.claim, '--to', 'h4'))
     } else {
       for (const file of await files()) rmSync(file)
       await database.keepsRows(lab, () => database.signed(lab, 'volume', 'restore', database.claim))

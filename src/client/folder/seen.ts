@@ -21,8 +21,8 @@ import { ownConfig } from './tokens.ts'
 /** Edits between two applies. */
 const digestsMax = 100
 
-/** `printed` is for a file outside the folder. */
-export type Subject = 'config' | 'printed' | `app/${string}`
+/** `printed` is for a file outside the folder, and `spec` for the cluster settings that this copy has signed. */
+export type Subject = 'config' | 'printed' | 'spec' | `app/${string}`
 
 /** What a node's file and a rollout's request say of this text. */
 export function configDigests(text: string): readonly string[] {

@@ -6,6 +6,7 @@ import { assignmentOf } from '../../../core/model/plan.ts'
 import type { KubeNodes } from '../../../core/ports.ts'
 import type { Agent } from '../../agent.ts'
 import type { OperationBoard } from '../../operations/board.ts'
+import { unsaved } from '../../agent.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { Drain } from './drain.ts'
 import type { VolumesFeature } from '../volumes/index.ts'
@@ -16,7 +17,7 @@ const restartHoldMs = 120_000
 
 export interface OwnNodeInit extends Uses<'logger' | 'now'> {
   readonly nodes: KubeNodes
-  readonly agent: Pick<Agent, 'view' | 'request'>
+  readonly agent: Pick<Agent, 'request' | 'view' | 'storeFailure'>
   readonly evacuate?: VolumesFeature['evacuate'] | undefined
   readonly board?: OperationBoard | undefined
 }
@@ -97,9 +98,16 @@ export class OwnNode {
     this.#mayStrand = mayStrand
     const { agent } = this.#init
     const view = agent.view()
+    const { storeFailure } = agent
+    if (view.own.left && storeFailure !== undefined)
+      return { accepted: true, reason: unsaved, message: storeFailure }
     if (view.own.left) return agent.request({ kind: 'leave', cancel: false })
     const verdict = mayLeave(view.self, view.chain.newest?.plan, view.membership)
-    if (!verdict.accepted || !(this.#isLeaving() || this.#beginLeaving(limitMs))) {
+    if (
+      !verdict.accepted ||
+      storeFailure !== undefined ||
+      !(this.#isLeaving() || this.#beginLeaving(limitMs))
+    ) {
       this.stay()
       return agent.request({ kind: 'leave', cancel: false })
     }
