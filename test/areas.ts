@@ -210,7 +210,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   operations: {
     paths: ['src/agent/operations/**', 'simulations/sequences/**'],
-    parts: ['pairs', 'shop-pairs', 'overlaps', 'sequence-mutants'],
+    parts: ['outcomes', 'pairs', 'shop-pairs', 'overlaps', 'sequence-mutants'],
   },
   status: {
     paths: [

@@ -36,7 +36,7 @@ export function errorsPage(): string {
     '<!-- Generated from src/errors/index.ts and the codes in docs/guides/troubleshooting.md by `npm run docs`. -->',
     `Every muster error has a code that is stable across versions. The message that you got also names the cause, and
 fills in the words that are in capitals here, such as NAME. If the advice here does not help, see [Troubleshooting](../guides/troubleshooting.md).`,
-    `Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid configuration.
+    `Exit codes: 0 ok, 1 failed, 2 usage, 3 pending, not ready or timed out, 4 invalid configuration.
 Errors exit with 1 unless noted otherwise.`,
     ...sections,
   ]

@@ -1,7 +1,9 @@
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { readPending, tokensOf, usableConfig } from '../../src/client/folder/tokens.ts'
+import { specInFile } from '../../src/client/rollout/config-settings.ts'
 import { readOperatorKey, tokenOf } from '../../src/components/keys.ts'
 import { renewedTerms } from '../../src/components/vouchers.ts'
+import { sameData } from '../../src/core/model/same-data.ts'
 import { networkOf } from '../../src/os/site-config/later-token.ts'
 import { demand } from './beliefs.ts'
 import { secretsIn } from './observe.ts'
@@ -9,7 +11,7 @@ import type { Owner } from './owner.ts'
 import type { Machine } from './site/machine.ts'
 
 /** The site folder never locks its owner out, and either makes a valid ISO or knows that it must ask first. */
-export async function checkFolder(owner: Owner, contact: Machine): Promise<void> {
+export async function checkFolder(owner: Owner, contact: Machine, run?: string): Promise<void> {
   const { beliefs, keyFiles } = owner
   const folder = new SiteFolder(owner.site.folder)
   const known = (await tokensOf(folder)).flatMap((each) => secretsIn(each))
@@ -18,6 +20,11 @@ export async function checkFolder(owner: Owner, contact: Machine): Promise<void>
   demand(!(await readPending(folder)).isOpen, 'folder', 'the folder refuses to make an ISO')
   const { token, voucher } = usableConfig(folder)
   demand(secretsIn(token)[0] === beliefs.token, 'folder', 'the next ISO has an old token')
+  // An interrupted `spec set` cannot have written it.
+  if (run === 'spec set' && owner.step.cut === undefined && owner.step.full === undefined) {
+    const written = specInFile(usableConfig(folder).text)?.k3s.tlsSan
+    demand(sameData(written, beliefs.tlsSan), 'folder', 'site.yaml lacks what `spec set` has changed')
+  }
   const { publicKey } = await readOperatorKey(folder.path('operatorKey'))
   demand(beliefs.keys.includes(keyFiles.get(publicKey)!), 'folder', 'the folder signs with a removed key')
   const trusted = keyFiles.get(tokenOf(token).operatorKey)!

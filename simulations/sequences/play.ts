@@ -36,7 +36,7 @@ async function playSteps(owner: Owner, sequence: Sequence): Promise<undefined> {
     owner.step = step
     await (site.shop ? keepingData(owner, step.run, operations[step.run]) : operations[step.run](owner))
     await checkApps(owner)
-    if (site.folder !== '') await checkFolder(owner, owner.pick(owner.nodes))
+    if (site.folder !== '') await checkFolder(owner, owner.pick(owner.nodes), step.run)
   }
   if (sequence.losesDisk) await loseDisk(owner, sequence.losesDisk)
 }

@@ -64,11 +64,13 @@ describe('the site is as its owner believes', () => {
     expect((await player().play(sequence)).story).toEqual(story)
   })
 
-  const racingBans = outcomes().filter(({ name }) => name.includes('ban: racing'))
-  test.each(
-    [...sample([...cases, ...outcomes()], 3), ...racingBans].map((each) => [each.name, each] as const),
-  )('%s', async (_, sequence) => {
-    const result = await player().play(sequence)
-    expect(result.violation && report(result)).toBeUndefined()
-  })
+  // `npm run sequences -- --outcomes` has all of them.
+  const hindered = outcomes().filter(({ name }) => /'(ban: racing|spec set: (cut|read))/.test(name))
+  test.each([...sample(cases, 3), ...hindered].map((each) => [each.name, each] as const))(
+    '%s',
+    async (_, sequence) => {
+      const result = await player().play(sequence)
+      expect(result.violation && report(result)).toBeUndefined()
+    },
+  )
 })

@@ -58,7 +58,7 @@ Manage this machine:
 Other commands: alerts, connect, identity, relay, support, version, completion.
 Run \`muster COMMAND --help\` for subcommands, flags and examples.
 Run commands in the site folder, or add \`--host admin@ADDRESS\` to use SSH.
-Exit codes: 0 ok, 1 failed, 2 usage, 3 not ready or timed out, 4 invalid config.
+Exit codes: 0 ok, 1 failed, 2 usage, 3 pending or timed out, 4 invalid config.
 `
 
 /** The top-level help, or the list of the commands that begin with the words of `group`. */

@@ -30,6 +30,30 @@ function sizeFaults({ path, text }: ConfigSource): readonly RuleViolation[] {
   ]
 }
 
+/** The checks compare each of these with all others. */
+const comparedMax = 500
+
+const limitsRule: Rule = ({ machine }) => {
+  const counts = [
+    ['users', 'users', machine.users.length],
+    [
+      'write_files',
+      '.network files',
+      machine.writeFiles.filter(({ path }) => path.endsWith('.network')).length,
+    ],
+  ] as const
+  return counts
+    .filter(([, , count]) => count > comparedMax)
+    .map(([path, what, count]) => ({
+      path,
+      message: `has ${count} ${what}, and the limit is ${comparedMax}`,
+    }))
+}
+
+function belowLimits(rule: Rule): Rule {
+  return (config, flags) => (limitsRule(config).length > 0 ? [] : rule(config, flags))
+}
+
 /**
  * Reports all that the installer, a boot or the agent would refuse. Every command that takes a new configuration calls
  * this, so that they agree.
@@ -43,7 +67,8 @@ export function validateConfig(
     sources,
     target === 'agent' ? 'agent' : 'machine',
     [
-      ...rules[target],
+      limitsRule,
+      ...rules[target].map(belowLimits),
       ...(target === 'agent' ? [] : [sharedAddressRule(sources)]),
       () => sources.flatMap((source) => [...sizeFaults(source), ...placeholdersIn(source.text)]),
       ...more,

@@ -98,3 +98,15 @@ it('a diff shows no value of a Secret', () => {
   )
   expect(lines).toEqual(['a: changed', 'a: 1 -> 2'])
 })
+
+it('changes a pod template when a Secret of the site that it uses changes, and only then', () => {
+  const workload = (kind: string, apiVersion: string): string =>
+    `{apiVersion: ${apiVersion}, kind: ${kind}, spec: {template: {spec: {containers: [{image: 'db:1', envFrom: [{secretRef: {name: used, optional: true}}]}]}}}}`
+  const textWith = (object: string, used: string, other: string): string =>
+    edited(parseObjects(object), { ...rules, secretDigests: { used, other } })[0]!.text
+  const [deployment, job] = [workload('Deployment', 'apps/v1'), workload('Job', 'batch/v1')]
+  expect(textWith(deployment, 'b', 'a')).not.toBe(textWith(deployment, 'a', 'a'))
+  expect(textWith(deployment, 'a', 'b')).toBe(textWith(deployment, 'a', 'a'))
+  // Kubernetes refuses any change to the template of a Job.
+  expect(textWith(job, 'b', 'a')).toBe(textWith(job, 'a', 'a'))
+})

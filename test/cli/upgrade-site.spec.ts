@@ -56,7 +56,10 @@ const upgrade = (...words: readonly string[]) => site.sign('rollout', 'start', '
 it('brings an image to one machine, orders it for all, and waits until they have it', async () => {
   const words = ['--max-unavailable', '2', '--check', 'true', '--without', 'h5', '-o', 'json']
   const { code, stdout, stderr } = await upgrade(...words)
-  expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringMatching(/100 %, [\d.]+ MB sent\n$/) })
+  expect({ code, stderr }).toEqual({
+    code: 0,
+    stderr: expect.stringMatching(/100 %, [\d.]+ MB sent\nAll have it\.\n$/),
+  })
   const { imageId } = image.manifest
   expect(site.orders).toMatchObject([
     {

@@ -255,3 +255,19 @@ describe('a boot', () => {
     ])
   })
 })
+
+it('names a limit before any check that compares all entries', () => {
+  const users = Array.from({ length: 501 }, (_, at) => `{name: u${at}}`)
+  expect(said(`users: [${users.join(', ')}]`)).toBe('error users: has 501 users, and the limit is 500')
+})
+
+it('refuses one static address for several machines, but not for one', () => {
+  const network = file(
+    '/etc/systemd/network/10-lan.network',
+    '[Match]\nName=en*\n[Network]\nAddress=192.0.2.5/24',
+  )
+  const site = (count: number): string =>
+    `muster: {token: ${token}, bootstrap: {expect: ${count}}}\n${network}`
+  expect(said(site(3))).toContain('error write_files.0.content: every machine would get the same address')
+  expect(said(site(1)) + said(`hostname: till\n${site(3)}`)).not.toContain('same address')
+})

@@ -19,6 +19,13 @@ it.each([
   expect(read(`webhook_url: ${webhookUrl}`).config?.alerts).toMatchObject({ webhookUrl, format })
 })
 
+it("sends Slack's format to the URL that Discord's button copies", () => {
+  expect(read('webhook_url: https://discord.com/api/webhooks/1/x').config?.alerts).toMatchObject({
+    webhookUrl: 'https://discord.com/api/webhooks/1/x/slack',
+    format: 'slack',
+  })
+})
+
 it.each(['', '/', '/api/v1/alerts'])("finds Alertmanager's API from the path '%s'", (path) => {
   const { config } = read(`webhook_url: http://monitor${path}`, 'format: alertmanager')
   expect(config?.alerts?.webhookUrl).toBe('http://monitor/api/v2/alerts')

@@ -47,7 +47,7 @@ function equal(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 export function signed(signer: string, statement: Statement): SignedStatement {
-  const isOrder = ['spec', 'remove', 'rollout'].includes(statement.kind)
+  const isOrder = ['spec', 'remove', 'rollout', 'ban'].includes(statement.kind)
   const label = isOrder ? 'muster/order/1' : 'muster/statement/1'
   return { statement, signer, signature: new Uint8Array(signatureOf(signer, label, statement)) }
 }
