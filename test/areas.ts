@@ -139,6 +139,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   access: {
     paths: [
+      'src/cli/revocation.ts',
       'src/core/token/**',
       'src/core/{node/admission-control,planner/access}.ts',
       'src/adapters/crypto/**',
@@ -148,7 +149,7 @@ export const areas: Readonly<Record<string, Area>> = {
       'src/client/{access,admission,operator,review,settings-request}.ts',
       'src/cli/commands/{access*,key,token}.ts',
     ],
-    parts: ['lab-access', 'lab-outsiders', 'lab-secrets', 'sim-access'],
+    parts: ['lab-revocations', 'lab-access', 'lab-outsiders', 'lab-secrets', 'sim-access'],
   },
   recovery: {
     paths: [

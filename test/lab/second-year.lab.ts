@@ -131,13 +131,12 @@ describe('a site that grows', () => {
       const lines = linesOf('docs/guides/keys.md', 'A laptop is stolen').map((line) =>
         line
           .replace('3f9c0a7be512', stolen)
-          .replace('rekey', '$& --yes')
           .replace('upgrade', `$& --base ${at('1.1.0.base')}`),
       )
-      await on(lab, 'colleague', lines.slice(0, 3).join('\n'))
+      await on(lab, 'colleague', lines.slice(0, 1).join('\n'))
       await settled(lab, hosts, 3)
       await writeSources(lab, 'colleague', '1.1.0', 'the-second-password')
-      await on(lab, 'colleague', [...lines.slice(3), commit].join('\n'))
+      await on(lab, 'colleague', [...lines.slice(1), commit].join('\n'))
       expect(hosts.map((host) => versionOn(lab, host))).toEqual(['1.1.0', '1.1.0', '1.1.0'])
       // A changed Secret restarts no pod.
       await printsSoon(lab, 'kubectl -n hello rollout restart deployment/notes', /restarted/)

@@ -1,4 +1,4 @@
-// Proves that a site's later media never bootstrap, and that the folder stays with its cluster when the first media have.
+// Proves that a site's first media stop bootstrapping, and that the folder stays with its cluster if a copy of them has done so in time.
 import { appendFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect } from 'vitest'
@@ -9,6 +9,7 @@ import { settled } from '../support/disasters.ts'
 import { configure } from '../support/gater.ts'
 import { Laptop } from '../support/laptop.ts'
 import { oneLab } from '../support/scenarios.ts'
+import { countOn, usedUp } from '../../../src/system/installed-count.ts'
 
 export function secondCluster(): void {
   const laptop = new Laptop()
@@ -25,11 +26,12 @@ export function secondCluster(): void {
   const inFolder = (lab: Lab, script: string, code = 0): Promise<string> =>
     laptop.run(lab, `cd shop; ${script}`, code)
   const ofIso = (): string => String(openMedia(join(laptop.home, 'shop/out/muster.iso')).read('config.yaml'))
+  const expired = (): string => ofIso().replace(/until: [\d-]+/, 'until: 2020-01-01')
   const server = (): string | undefined =>
     /server: .*/.exec(readFileSync(join(laptop.home, '.kube/config'), 'utf8'))?.[0]
 
   scenario(
-    'of two machines that boot away from the site, only that from the first ISO bootstraps',
+    'of two machines that boot away from the site, only that from a fresh copy of the first ISO bootstraps',
     async (lab) => {
       laptop.installBundle(bundle)
       await laptop.downloadBase('1.0.0')
@@ -42,10 +44,9 @@ export function secondCluster(): void {
       await inFolder(lab, 'muster iso')
       for (const host of ['h1', 'h2']) configure(lab, host, ofIso())
       await lab.start('h1')
-      expect(await inFolder(lab, 'muster kubeconfig --wait; muster iso')).toMatch(
-        /stays with it[^]*only join/,
-      )
-      configure(lab, 'h3', ofIso())
+      expect(await inFolder(lab, 'muster kubeconfig --wait')).toContain('stays with it')
+      expect(await countOn(join(laptop.home, 'shop/out/muster.iso'))).toBe(usedUp)
+      configure(lab, 'h3', expired())
       for (const host of ['h2', 'h3']) await lab.exec(host, ['nft', apart])
       await Promise.all(['h2', 'h3'].map((host) => lab.start(host)))
       await settled(lab, ['h2'], 1)
@@ -86,7 +87,12 @@ export function secondCluster(): void {
     async (lab) => {
       await inFolder(lab, 'muster backup create site.age')
       await Promise.all(['h1', 'h2', 'h3'].map((host) => lab.cutPower(host)))
+      configure(lab, 'h1', expired())
       await lab.wipe('h1')
+      await until(lab, 'it waits', 60, (said) => said.get('h1')?.waiting[0]?.message.includes('only joins') === true)
+      expect(await inFolder(lab, 'muster token rotate', 1)).toContain('ERR_SITE_STRANGER')
+      expect(await inFolder(lab, 'muster start', 1)).toContain('forget-cluster')
+      expect(await inFolder(lab, 'muster site forget-cluster; muster start')).toContain('1 machine may')
       const { clusterId } = (await settled(lab, ['h1'], 1)).get('h1')!.plan!
       await inFolder(lab, 'muster restore site.age --yes')
       expect(await inFolder(lab, 'cat muster-site.json; muster get nodes')).toContain(clusterId)
