@@ -14,7 +14,6 @@ import {
 } from './beliefs.ts'
 import { observeNode, observeSite, secretsIn } from './observe.ts'
 import { BackupLedger, checkEntrances, checkLastBackup, checkRestraint, checkRollout } from './promises.ts'
-import { rivalOf } from './rivals.ts'
 import { fullPaths, readOnlyPaths } from './sandbox/files.ts'
 import { Process, sleep } from './sandbox/time.ts'
 import type { Cut, Mishaps, Step } from './sequence.ts'
@@ -68,6 +67,8 @@ export interface Command {
   readonly delayMs?: number
 }
 
+type RivalOf = (owner: Owner, line: string, on: Machine) => Promise<Command>
+
 /** A backup file on the laptop, and what was true when it was saved. */
 export interface SavedBackup extends Beliefs {
   readonly path: string
@@ -91,7 +92,12 @@ export class Owner {
   step: Omit<Step, 'run'> = {}
   readonly #past: Beliefs[] = []
   readonly #random = Process.current.fork().random
+  readonly #rivalOf: RivalOf
   #count = 0
+
+  constructor(rivalOf: RivalOf) {
+    this.#rivalOf = rivalOf
+  }
 
   get beliefs(): Beliefs {
     return this.#past.at(-1)!
@@ -175,7 +181,7 @@ export class Owner {
 
   async #race(command: Command, on: Machine): Promise<boolean> {
     const before = this.beliefs
-    const rival = await rivalOf(this, command.line, on)
+    const rival = await this.#rivalOf(this, command.line, on)
     const [own, other] = await Promise.all([this.#type(command.line, on), this.#type(rival.line, rival.on)])
     await this.site.quietFor(command.delayMs ?? 8_000)
     const outcomes = outcomesOf(command, own).flatMap((one) =>

@@ -9,6 +9,7 @@ import { bootstrap } from './operations/arrange.ts'
 import { keepingData } from './operations/volumes.ts'
 import { playOverlap } from './overlaps/overlap.ts'
 import { Owner } from './owner.ts'
+import { rivalOf } from './rivals.ts'
 import { fullPaths, readOnlyPaths } from './sandbox/files.ts'
 import { inVirtualTime, sleep } from './sandbox/time.ts'
 import type { Result, Sequence } from './sequence.ts'
@@ -61,7 +62,7 @@ export function play(sequence: Sequence, scratch: string): Promise<Result> {
     const before = process.cpuUsage()
     using directory = mkdtempDisposableSync(join(scratch, 'site-'))
     process.chdir(directory.path)
-    const owner = new Owner()
+    const owner = new Owner(rivalOf)
     const { promise: crashed, reject } = Promise.withResolvers<never>()
     process.on('uncaughtException', reject)
     const violation = await Promise.race([playSteps(owner, sequence), crashed]).catch(violationOf)

@@ -129,3 +129,18 @@ it('stops asking an endpoint that keeps failing', async () => {
     await expect(reader.fromBucket(target, 'status')).rejects.toThrow('127.0.0.1')
   expect(requests).toBe(32)
 })
+
+it('reads a status again after its connections were reset for a moment', async () => {
+  // AWS's client tries four times by itself.
+  let resets = 4
+  const serve = (socket: Socket): void =>
+    void socket.once('data', () =>
+      resets-- > 0 ? socket.resetAndDestroy() : socket.end('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok'),
+    )
+  await using server = createServer(serve).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const target = { endpoint, region: 'r', bucket: 'b', prefix: '', accessKeyId: 'a', secretAccessKey: 's' }
+  using reader = new StatusReader(100, {}, new AbortController().signal)
+  expect(String(await reader.fromBucket(target, 'status'))).toBe('ok')
+})
