@@ -2,9 +2,9 @@
 // the manual for terms that muster does not use.
 import { globSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { parseAst } from 'rolldown/parseAst'
 import { describe, expect, it } from 'vitest'
 import { readTree } from './architecture/tree.ts'
+import { type Passage, stringsOf } from './support/source-strings.ts'
 
 const top = fileURLToPath(new URL('..', import.meta.url))
 
@@ -47,34 +47,6 @@ const exceptions: readonly (readonly [path: string, text: RegExp, why: string])[
 
 /** Pages for people who work on muster. They use the protocol's own terms. */
 const internalPages = /^internals\/(protocol|proof|transcripts|decisions)/
-
-interface Passage {
-  /** Where it starts in its file. */
-  readonly offset: number
-  readonly text: string
-}
-
-/** Strings and templates of a source file. A string without a space is a code, a key or a path, and is skipped. */
-function stringsOf(path: string, source: string): readonly Passage[] {
-  const passages: Passage[] = []
-  const visit = (value: unknown): void => {
-    if (typeof value !== 'object' || value === null) return
-    const node = value as {
-      type?: string
-      start: number
-      value?: unknown
-      quasis?: { value: { cooked: string } }[]
-    }
-    const text =
-      node.type === 'Literal' || node.type === 'JSXText'
-        ? node.value
-        : node.quasis?.map((part) => part.value.cooked).join('…')
-    if (typeof text === 'string' && text.includes(' ')) passages.push({ offset: node.start, text })
-    for (const child of Object.values(value)) visit(child)
-  }
-  visit(parseAst(source, { lang: path.endsWith('x') ? 'tsx' : 'ts' }, path))
-  return passages
-}
 
 /** Paragraphs of a page, without code blocks and link targets. */
 function paragraphsOf(page: string): readonly Passage[] {

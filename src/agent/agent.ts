@@ -53,6 +53,8 @@ export class Agent {
   /** Whether the last optional write found the disk full. */
   #isDiskFull = false
   #failedWrites = 0
+  /** When the write that the core waits for began. */
+  #writingSince: number | undefined
   /** Unix time in seconds at monotonic instant 0, by the machine's wall clock. */
   #clockOrigin: number | undefined
 
@@ -119,6 +121,11 @@ export class Agent {
   /** Why the state directory cannot be written; undefined if it can. */
   get storeFailure(): string | undefined {
     return this.#storeFailure
+  }
+
+  /** For how long the core has been waiting for a write. It learns nothing meanwhile. */
+  get blockedMs(): number {
+    return this.#writingSince === undefined ? 0 : this.#components.time.now() - this.#writingSince
   }
 
   /** Resolves with the error that ended the loop: this process must then end. Without such an error, never resolves. */
@@ -234,7 +241,9 @@ export class Agent {
 
   #persist({ writes, optional }: Extract<Effect, { kind: 'persist' }>): Promise<void> {
     const write = (): Promise<void> => this.#components.store.persist(writes)
-    return optional === true ? this.#writeUnlessFull(write) : this.#writeWithRetry(write)
+    this.#writingSince = this.#components.time.now()
+    const writing = optional === true ? this.#writeUnlessFull(write) : this.#writeWithRetry(write)
+    return writing.finally(() => (this.#writingSince = undefined))
   }
 
   /**

@@ -23,6 +23,9 @@ export interface StatusSurroundings extends Partial<
   readonly conditions?: readonly ConditionDraft[]
 }
 
+/** By then, the other nodes take this one for dead. */
+const hungWriteMs = 20_000
+
 /** Hints for a node that refuses to vote for an initial plan, by reason. */
 const refusalHints: Readonly<Record<string, string>> = {
   NotInstalled: 'Install this machine first: a live system cannot bootstrap a cluster.',
@@ -38,7 +41,8 @@ export function agentStatus(context: Context, features: readonly Feature[], log:
   const surroundings = {
     clock: context.time.wallMs() / 1_000,
     bootstrapInToken: token.bootstrap !== undefined,
-    storeFailure: agent.storeFailure,
+    storeFailure:
+      agent.storeFailure ?? (agent.blockedMs >= hungWriteMs ? 'A write to the disk hangs.' : undefined),
     nextCallInMs: network.nextCallInMs(),
     dials: network.peers(),
     namedPeers: [...config.discovery.staticPeers, ...splitRelays(token.bootstrapPeers).peers],

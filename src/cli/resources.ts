@@ -22,7 +22,7 @@ import type { Instant } from '../core/model/ids.ts'
 import { shortId } from '../core/model/ids.ts'
 import { bytesText, formatAge, waitingLabel } from '../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../core/status/rollout-machine.ts'
-import { runsApplications } from '../core/model/readiness.ts'
+import { isReady } from '../core/model/readiness.ts'
 import { type Column, folded, formatTable, type TableView } from '../terminal/table.ts'
 
 // How people see each resource: as columns of a table, or as text. `now` is the time on the agent's clock.
@@ -161,7 +161,7 @@ function waitingColumns(now: Instant): readonly Column<Waiting>[] {
 /** `muster status` for people: this node, what it waits for, and the conditions that need attention. */
 export function statusText(status: StatusResource, view: TableView): string {
   const { assignment, plan, now } = status
-  const ready = runsApplications(status.conditions)
+  const ready = isReady(status.conditions)
   const facts: readonly (readonly [string, string])[] = [
     ['Node', `${status.hostname} (${status.nodeId}), muster ${status.version}`],
     ['Phase', `${status.phase}${ready ? ', ready' : ''}${status.note === '' ? '' : `: ${status.note}`}`],

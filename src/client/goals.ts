@@ -2,7 +2,7 @@ import type { StatusResource } from '../api/resources.ts'
 import type { Waiting } from '../core/model/condition.ts'
 import type { Instant } from '../core/model/ids.ts'
 import { formatAge, waitingLabel } from '../core/status/phrases.ts'
-import { runsApplications } from '../core/model/readiness.ts'
+import { isReady, isStalled } from '../core/model/readiness.ts'
 import { usage } from '../errors/index.ts'
 
 // What a caller can wait for, and what a node waits for, in words. The command line's help loads this file.
@@ -18,11 +18,11 @@ export function parseGoal(text: string): (status: StatusResource) => boolean {
   }
   const phaseRank = nodePhases.findIndex((phase) => phase === text)
   if (phaseRank >= 0) return ({ phase }) => nodePhases.findIndex((each) => each === phase) >= phaseRank
-  if (text === 'ready')
-    return (status) => status.plan?.phase === 'active' && runsApplications(status.conditions)
+  if (text === 'ready') return (status) => status.plan?.phase === 'active' && isReady(status.conditions)
   const generation = /^plan=(\d{1,9})$/.exec(text)?.[1]
   if (generation !== undefined) return ({ plan }) => plan !== null && plan.generation >= Number(generation)
-  if (/^[A-Z][A-Za-z0-9]+$/.test(text)) return (status) => holds(status, text)
+  if (/^[A-Z][A-Za-z0-9]+$/.test(text))
+    return (status) => holds(status, text) && !isStalled(status.conditions)
   throw usage(`'${text}' is not a goal: see \`muster wait --help\``)
 }
 

@@ -54,6 +54,15 @@ export function judgeK3sFiles(files: readonly K3sFile[], hasData: boolean): K3sF
   return { conflicts: Object.fromEntries(conflicts), runsKubelet }
 }
 
+/** What to do about one of `conflicts`. A flag that muster does not set itself must not be lost. */
+export function helpForConflict(conflict: string): string {
+  const names = [...conflict.matchAll(/`([^`]+)` in /g)].map(([, name = '']) => name)
+  const moved = names.filter((name) => isServerFlag(name) && !isOwnedFlag(name))
+  if (moved.length === 0) return 'Remove the key: muster sets what k3s needs.'
+  const rest = moved.length < names.length ? ' muster sets the other keys itself, so delete them.' : ''
+  return `Move ${moved.map((name) => `\`--${name}\``).join(', ')} to \`muster.k3s.server_args\`, which only servers get.${rest}`
+}
+
 /** The value that these files, in the order that k3s reads them, give a flag; empty if they do not. */
 export function k3sValueIn(files: readonly K3sFile[], flag: string): string {
   return files.flatMap(settingsIn).findLast(({ name }) => name === flag)?.value ?? ''

@@ -1,7 +1,7 @@
 import { warnOfAccess } from './access.ts'
 import type { MachineConfig } from './agent-config.ts'
 import type { RootBlock } from './schema/root.ts'
-import { isK3sFile, judgeK3sFiles } from './foreign-k3s.ts'
+import { helpForConflict, isK3sFile, judgeK3sFiles } from './foreign-k3s.ts'
 import type { WriteFile } from './schema/system.ts'
 import { idleKeys } from './schema/cloud-init.ts'
 import { runStages, stageNames, unsupportedStepKeys } from './schema/stages.ts'
@@ -179,12 +179,7 @@ function warnOfFiles(
     const faults = new Set(Object.values(judgeK3sFiles([{ path: file, text: content }], false).conflicts))
     const place = [...path, String(index), 'content']
     for (const fault of faults)
-      statements.report.warning(
-        statements.keyAt(place),
-        place.join('.'),
-        fault,
-        'Remove the key: muster sets what k3s needs.',
-      )
+      statements.report.warning(statements.keyAt(place), place.join('.'), fault, helpForConflict(fault))
   }
 }
 

@@ -1,7 +1,7 @@
 import type { MusterClient } from '../client/client.ts'
 import { presentView } from '../site-view/present.ts'
 import type { SiteView } from '../site-view/view.ts'
-import { runsApplications } from '../core/model/readiness.ts'
+import { isReady } from '../core/model/readiness.ts'
 
 // Every installed machine has a screen, whether or not anyone looks at it. If each followed the site as a dashboard does, all
 // nodes would ask all others without a pause. So a screen only glances at the site, and not at a large one.
@@ -35,7 +35,7 @@ export function glanceAt(
       status.phase,
       status.members,
       status.plan.generation,
-      runsApplications(status.conditions),
+      isReady(status.conditions),
     ])
     const isCalm = state === last.state && view?.tone === 'good'
     if (isAsking || now() - last.at < (isCalm ? pauseMs.calm : pauseMs.moving)) return view

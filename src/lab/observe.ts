@@ -1,7 +1,7 @@
 import { callRoute } from '../api/call.ts'
 import type { StatusResource } from '../api/resources.ts'
 import type { Waiting } from '../core/model/condition.ts'
-import { runsApplications } from '../core/model/readiness.ts'
+import { isReady } from '../core/model/readiness.ts'
 import { type AgentState, agentState, socketOf } from './hosts.ts'
 import type { Location } from './places.ts'
 import { type LabState, locationOf } from './state.ts'
@@ -124,7 +124,7 @@ function hasReached(goal: LabGoal, status: StatusResource | undefined): boolean 
     case 'active':
       return plan.phase === 'active'
     case 'ready':
-      return plan.phase === 'active' && runsApplications(status.conditions)
+      return plan.phase === 'active' && isReady(status.conditions)
   }
 }
 

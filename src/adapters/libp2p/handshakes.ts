@@ -130,7 +130,11 @@ class WatchedNoise<Extension> implements ConnectionEncrypter<Extension> {
   }
 }
 
-/** A peer that hung up during the handshake but has a link after this delay is a member. */
+function isUndecryptable(error: Error): boolean {
+  return /unable to authenticate data/.test(error.message)
+}
+
+/** A peer that hung up during the handshake but is known after this delay has the token. A dial shows if it has lost it. */
 const foreignTokenDelayMs = 5_000
 
 /**
@@ -138,18 +142,19 @@ const foreignTokenDelayMs = 5_000
  * address hangs up just like an outsider, and after this machine is reinstalled all members do.
  */
 export function reportForeignTokens(
-  book: Pick<PeerBook, 'hasLinkWith'>,
+  book: Pick<PeerBook, 'hasPeerAt'>,
   report: (address: string, detail: string) => void,
 ): HandshakeFailure {
   return (address, direction, error) => {
     // Only nodes of this network get through a relay, and a circuit may break at any moment.
     if (isCircuit(address)) return
     const detail = `the ${direction} handshake failed: the peer has a different network token (${describe(error)})`
-    if (direction === 'outbound') return report(address, detail)
+    // A peer with another token answers, and the answer cannot be decrypted. One that hangs up may be dying.
+    if (direction === 'outbound') return isUndecryptable(error) ? report(address, detail) : undefined
     // Peers learn a link-local address from the beacon, which only those with the token can read.
     if (isLinkLocal(multiaddrHost(address) ?? '')) return
     setTimeout(() => {
-      if (!book.hasLinkWith(address)) report(address, detail)
+      if (!book.hasPeerAt(address)) report(address, detail)
     }, foreignTokenDelayMs).unref()
   }
 }

@@ -45,7 +45,7 @@ SSH keys, and users and files that a machine would not create. The exit code is 
     description: `FILE replaces the file that contains the token on every node; per-node files stay. The command shows the difference. In
 a site folder, it stops if a colleague has changed the site. Nodes reboot into the file one at a time.
 A node that is less healthy than before rolls back automatically, and halts the rollout. Control it with
-\`muster rollout status|pause|resume|abort\`. See docs/guides/changing.md.`,
+\`muster rollout status\`, \`pause\`, \`resume\` or \`abort\`. See docs/guides/changing.md.`,
     flags: {
       file: {
         inSite: (site) => site.path('config'),

@@ -34,7 +34,7 @@ In a site folder, the default image is that of \`muster iso\`.`,
     subject: 'agent',
     summary: 'Reboot the nodes one after another',
     description: `Servers go first. Each node is drained, and the next one waits until it is ready again. Control it with
-\`muster rollout status|pause|resume|abort\`.`,
+\`muster rollout status\`, \`pause\`, \`resume\` or \`abort\`.`,
     flags: {
       only: { type: 'string', value: 'NODE', multiple: true, summary: 'reboot this node, and no others' },
       ...restartFlags,

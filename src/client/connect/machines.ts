@@ -176,7 +176,10 @@ function nodeItem(node: SiteNode): MachineItem {
     : liveness === 'alive' || liveness === 'suspect'
       ? 'joining'
       : 'offline'
-  const message = health === 'ready' ? (node.witness ? 'witness' : node.role) : summary
+  const isBlocked = node.knowledge === 'current' && node.report?.waiting[0]?.for === 'operator'
+  const remedy = isBlocked ? node.report?.problems.find(({ message }) => message === summary)?.hint : ''
+  const message =
+    health === 'ready' ? (node.witness ? 'witness' : node.role) : `${summary} ${remedy ?? ''}`.trim()
   return { id, name, hostname, address: addresses[0] ?? '', state, message, erasable: [] }
 }
 

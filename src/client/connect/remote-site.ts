@@ -157,12 +157,17 @@ export class RemoteSite {
     return (await callThrough(await this.openOnServer('agent'), 'GET /v1/kubeconfig')).kubeconfig
   }
 
-  /** The whole site, as the node of the last `refresh` sees it. */
+  /** The whole site, as the node of the last `refresh` sees it. If the members refuse that node, as one of them does. */
   async survey(): Promise<SiteResource> {
-    return callThrough(
-      await this.#client.openTunnel(this.#entry ?? (await this.#enter()), 'agent'),
-      'GET /v1/site',
-    )
+    const ask = async (session: OperatorSession): Promise<SiteResource> =>
+      callThrough(await this.#client.openTunnel(session, 'agent'), 'GET /v1/site')
+    const site = await ask(this.#entry ?? (await this.#enter()))
+    const refusing = site.nodes.find(({ role, knowledge }) => role !== '' && knowledge === 'refused')
+    const member = this.#init.pinned === undefined && refusing && this.find(refusing.nodeId)
+    if (!member) return site
+    return this.#sessionWith(member)
+      .then((session) => ask((this.#entry = session)))
+      .catch(() => site)
   }
 
   /** Has this node name the others. Without one, the next `refresh` chooses again. */

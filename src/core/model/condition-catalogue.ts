@@ -108,6 +108,13 @@ export const conditionCatalogue = {
       },
       {
         status: 'false',
+        reasons: ['NoAnswer'],
+        cause: 'A machine with this token was heard by multicast, but accepts no connection.',
+        action:
+          "Turn off client isolation on the access point or the switch, and allow muster's port in the firewalls.",
+      },
+      {
+        status: 'false',
         reasons: ['Disconnected'],
         cause: 'Peers are known, but none is reachable.',
         action:
@@ -769,7 +776,7 @@ export const conditionCatalogue = {
         cause:
           'The overlay, pod or service network overlaps a local network, or the overlay overlaps one of the other two.',
         action:
-          'Before bootstrap, change `addresses.ipv4`, `k3s.clusterCidr` or `k3s.serviceCidr` on all nodes. Afterwards, renumber the local network.',
+          'Before bootstrap, change `muster.addresses.ipv4`, `muster.k3s.cluster_cidr` or `muster.k3s.service_cidr` on all nodes. Afterwards, renumber the local network.',
       },
       {
         status: 'false',
@@ -785,6 +792,18 @@ export const conditionCatalogue = {
         action: 'Set a larger `addresses.ipv4` on all nodes.',
       },
       { status: 'unknown', reasons: ['NotAssigned'], cause: 'The node is not in a plan yet.' },
+    ],
+  },
+  AddressUnique: {
+    meaning: 'Whether the nodes on one network have different IP addresses. Shown only when two do not.',
+    cases: [
+      {
+        status: 'false',
+        reasons: ['Duplicate'],
+        cause:
+          'Two running nodes on one link have the same IPv4 address, so others reach either of them by chance.',
+        action: 'Give one of them another address: correct its static address, or the DHCP reservations.',
+      },
     ],
   },
   PodNetworkFree: {
@@ -1205,7 +1224,8 @@ export const conditionCatalogue = {
       {
         status: 'false',
         reasons: ['CannotWrite'],
-        cause: 'The disk is full, read-only or failing. The node sends nothing until it can write again.',
+        cause:
+          'The disk is full, read-only or hangs. Until it can write again, the node sends nothing and is not ready, and its other conditions may be outdated.',
         action: 'Free some space or repair the disk.',
       },
     ],

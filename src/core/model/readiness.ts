@@ -17,6 +17,16 @@ export function runsApplications(conditions: readonly Pick<Condition, 'type' | '
   )
 }
 
+/** Whether the core of a node waits for its disk. What it knows of k3s and of other nodes is then outdated. */
+export function isStalled(conditions: readonly Pick<Condition, 'type' | 'status'>[]): boolean {
+  return conditions.some(({ type, status }) => type === 'StateWritable' && status === 'false')
+}
+
+/** Whether a node may be called ready. */
+export function isReady(conditions: readonly Pick<Condition, 'type' | 'status'>[]): boolean {
+  return runsApplications(conditions) && !isStalled(conditions)
+}
+
 type Checked = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>
 
 /** Which checks of pods pass, to be remembered before a new image or configuration is tried. */

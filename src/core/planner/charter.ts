@@ -165,6 +165,9 @@ function olderMachines(older: readonly PlannedMember['record'][]): CharterResult
   }
 }
 
+const prefixHint =
+  '`muster.k3s.cluster_cidr` is for pods, `muster.k3s.service_cidr` for Services, and `muster.addresses.ipv4` for the overlay. There is no cluster yet to roll that out, so run `muster iso` and reinstall the machines, or edit the configuration on each and reboot it.'
+
 function overlapFound(input: CharterInput): CharterResult | undefined {
   const { ipv4 } = input.spec.addresses
   // The records of machines that are gone remain. Their networks must not be ruled out forever.
@@ -176,7 +179,7 @@ function overlapFound(input: CharterInput): CharterResult | undefined {
       kind: 'refused',
       reason: 'AddressOverlap',
       message: `${overlap}, a local network of ${record.facts.hostname} (${shortId(record.nodeId)}).`,
-      hint: 'Set addresses.ipv4, k3s.clusterCidr and k3s.serviceCidr on all nodes to prefixes that no local network uses.',
+      hint: `Renumber that network, or choose another prefix: ${prefixHint}`,
     }
   }
   const { clusterCidr, serviceCidr } = input.spec.k3s
@@ -189,6 +192,6 @@ function overlapFound(input: CharterInput): CharterResult | undefined {
     kind: 'refused',
     reason: 'AddressOverlap',
     message: `The overlay prefix ${ipv4} overlaps ${own}, which k3s uses for pods or services.`,
-    hint: 'Set addresses.ipv4, k3s.clusterCidr and k3s.serviceCidr on all nodes to prefixes that do not overlap.',
+    hint: `Choose prefixes that do not overlap: ${prefixHint}`,
   }
 }

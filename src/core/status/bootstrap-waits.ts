@@ -2,6 +2,7 @@ import { autoMinimum, charterQuorum, sameSetting } from '../consensus/terms.ts'
 import type { NodeId } from '../model/ids.ts'
 import { describeBootstrap } from '../model/spec.ts'
 import { waitFor, type WaitingDraft } from './condition-log.ts'
+import { heardAddresses } from './paths.ts'
 import type { StatusInput } from './types.ts'
 import { publicDhtSentence } from './public-dht.ts'
 import { counted, listed, namesOf, sentence } from './phrases.ts'
@@ -84,24 +85,28 @@ function machines(input: StatusInput): WaitingDraft {
     bootstrap.mode === 'voters'
       ? 0
       : Math.max(0, input.identitiesSeen - known.size - absent.filter((id) => !known.has(id)).length)
-  const strangers = Math.max(0, need - have - absent.length - differing.length - unmet)
+  const heard = heardAddresses(input)
+  const strangers = Math.max(
+    0,
+    need - have - absent.length - differing.length - Math.max(unmet, heard.length),
+  )
   const missing = absent.map(name)
+  const unknown = strangers + Math.max(0, unmet - heard.length)
   const details = [
     ...(missing.length === 0 ? [] : [`unreachable: ${listed(missing)}`]),
     ...(differing.length === 0 ? [] : [`different settings: ${listed(differing.map(name))}`]),
-    ...(unmet === 0 ? [] : [`${unmet} discovered but not connected (\`muster get peers\`)`]),
+    ...(heard.length === 0 ? [] : [`heard, but not answering: ${listed(heard)}`]),
+    ...(unmet <= heard.length
+      ? []
+      : [`${unmet - heard.length} discovered but not connected (\`muster get peers\`)`]),
     ...(strangers === 0 ? [] : [`${strangers} not discovered yet`]),
   ]
   return {
     for: 'machines',
     have,
     need,
-    missing: [
-      ...missing,
-      ...differing.map(name),
-      ...(strangers + unmet === 0 ? [] : [`${strangers + unmet} unknown`]),
-    ],
-    unknown: strangers + unmet,
+    missing: [...missing, ...differing.map(name), ...heard, ...(unknown === 0 ? [] : [`${unknown} unknown`])],
+    unknown,
     retryAt: input.discoveryAt,
     message: `Waiting for nodes (${describeBootstrap(bootstrap)}): ${have} of ${need} found; ${details.join('; ')}.${strangers === 0 ? '' : publicDhtSentence(input.publicDht)}`,
   }

@@ -22,6 +22,7 @@ import { etcdQuorum, etcdRedundant } from './etcd.ts'
 import { isAboutSelf, lockoutOf } from './lockout.ts'
 import {
   addressText,
+  heardAddresses,
   natRemedy,
   peersReachable,
   relaysConnected,
@@ -38,6 +39,8 @@ import { publicDhtRemedy, publicDhtSentence } from './public-dht.ts'
 import { autoCaveat } from './why.ts'
 import {
   aliveAmong,
+  are,
+  canDecide,
   correctNumber,
   counted,
   listed,
@@ -45,6 +48,7 @@ import {
   missedOrHere,
   namesOf,
   otherNodes,
+  runningHint,
   sentence,
 } from './phrases.ts'
 
@@ -160,6 +164,23 @@ function peersFound(input: StatusInput): ConditionDraft {
       'No network link is up.',
       "Check this machine's cable, switch port and IP address.",
     )
+  }
+  const heard = known === 0 ? heardAddresses(input) : []
+  if (heard.length > 0)
+    return draft(
+      'PeersFound',
+      'false',
+      'NoAnswer',
+      `This network token was heard from ${listed(heard, 3)}, but no connection succeeds.`,
+      "Multicast arrives, so look for client isolation on the access point or the switch, or a firewall that blocks muster's port. Also check that the machine is still on.",
+    )
+  // With one peer, nothing suggests that the fault is here. Nor does it if this node still has its quorum.
+  if (known > 0 && input.plan !== undefined && (known === 1 || canDecide(input))) {
+    const names = listed(others.map(({ record }) => namesOf(input)(record.nodeId)))
+    const hint =
+      runningHint(input, otherNodes(input)) ??
+      `Check that ${names} ${are(known)} powered on, then check the cables, switches and firewalls on the way.`
+    return { ...foundNobody(input, known), hint }
   }
   return foundNobody(input, known)
 }

@@ -51,6 +51,15 @@ export function peersReachable(input: StatusInput): readonly ConditionDraft[] {
   return [draft('PeersReachable', 'false', 'NoPath', message, hint)]
 }
 
+/** Where machines have proven the token by their beacon, but have never accepted a connection. */
+export function heardAddresses({ dials = [], view, connected, refused }: StatusInput): readonly string[] {
+  const members = membersById(view)
+  return dials.flatMap(({ id, via, endpoint, lastError }) => {
+    const hasAnswered = members.has(id) || connected.includes(id) || refused.some(({ peer }) => peer === id)
+    return via === 'beacon' && lastError !== '' && !hasAnswered ? (multiaddrHost(endpoint) ?? []) : []
+  })
+}
+
 /** Only for a site that names a relay. */
 export function relaysConnected({ relays = [] }: StatusInput): readonly ConditionDraft[] {
   if (relays.length === 0) return []

@@ -35,7 +35,10 @@ export function lostMajorityHint(input: StatusInput): string {
   const needed = otherNodes(input).filter(
     ({ nodeId, role }) => role === 'control-plane' || voters.includes(nodeId),
   )
-  return runningHint(input, needed) ?? (isIsolated(input) ? cutOffHint : lostHint)
+  return (
+    runningHint(input, needed) ??
+    (isIsolated(input) && (otherNodes(input).length > 1 || !input.linkUp) ? cutOffHint : lostHint)
+  )
 }
 
 /** The hint if one of these nodes is unreachable although its machine runs. Removing it or recovering would do harm. */

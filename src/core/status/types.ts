@@ -4,7 +4,7 @@ import type { Admission } from '../model/access.ts'
 import type { Hash, Instant, NodeId } from '../model/ids.ts'
 import type { MembershipView } from '../model/member.ts'
 import type { CertifiedPlan, NodeAssignment, PlanPhase } from '../model/plan.ts'
-import type { Link, PublicDhtState } from '../model/peer.ts'
+import type { DiscoveredVia, Link, PublicDhtState } from '../model/peer.ts'
 import type { BootstrapSetting, ClusterSpec } from '../model/spec.ts'
 import type { TicketFault, Wait } from '../planner/notes.ts'
 import type { OverlayState } from '../overlay/intent.ts'
@@ -99,7 +99,12 @@ export interface StatusInput extends NodeSituation {
   /** Wanted peers that seem alive and have no link, and since when. */
   readonly missingLinks?: ReadonlyMap<NodeId, Instant>
   /** What the network last tried with each peer. */
-  readonly dials?: readonly { readonly id: NodeId; readonly endpoint: string; readonly lastError: string }[]
+  readonly dials?: readonly {
+    readonly id: NodeId
+    readonly endpoint: string
+    readonly lastError: string
+    readonly via?: DiscoveredVia
+  }[]
   /** The addresses that the token or the configuration says to contact first. */
   readonly namedPeers?: readonly string[]
   /** The relays that the token or the configuration names. */

@@ -12,6 +12,7 @@ const blockers: readonly string[] = [
   'NoFork',
   'PlanTrusted',
   'AddressFree',
+  'AddressUnique',
   'K3sDiskSpace',
   'ClockAgreed',
   'CertificatesValid',
@@ -24,8 +25,29 @@ const blockers: readonly string[] = [
   'EtcdQuorum',
   'VotersQuorum',
   'EtcdWritable',
+  'VolumesAvailable',
   ...podConditionTypes,
 ]
+
+/** Conditions that guess at their cause. While one of the known causes is false, their advice would mislead. */
+const guesses: readonly string[] = [
+  'PeersFound',
+  'PeersReachable',
+  'MembersHeard',
+  'OverlayReady',
+  'VotersQuorum',
+  'EtcdQuorum',
+  'EtcdRedundant',
+]
+const knownCauses: readonly string[] = ['StateWritable', 'AddressUnique']
+
+/** The false conditions of a node, without the hints that another of them disproves. */
+export function withoutGuesses<One extends Pick<Condition, 'type' | 'hint'>>(
+  failed: readonly One[],
+): readonly One[] {
+  if (!failed.some(({ type }) => knownCauses.includes(type))) return failed
+  return failed.map((one) => (guesses.includes(one.type) ? { ...one, hint: '' } : one))
+}
 
 /** What to check if machines were never heard of. */
 const unknownHint: string =
@@ -45,7 +67,9 @@ export const autoCaveat: string =
  * @param now the instant at which the status was made
  */
 export function why(status: NodeStatus, now: Instant): readonly string[] {
-  const failed = status.conditions.filter((one) => one.status === 'false' && !isStep(one, status, now))
+  const failed = withoutGuesses(
+    status.conditions.filter((one) => one.status === 'false' && !isStep(one, status, now)),
+  )
   const ofTypes = (types: readonly string[]): readonly Condition[] =>
     types.flatMap((type) => failed.filter((one) => one.type === type))
   const others = failed.filter(({ type }) => !blockers.includes(type) && !minorConditions.includes(type))

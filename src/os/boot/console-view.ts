@@ -6,7 +6,7 @@ import { applicationsText } from '../../terminal/applications-text.ts'
 import { roleText } from '../../terminal/role-text.ts'
 import { waitingLabel } from '../../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../../core/status/rollout-machine.ts'
-import { runsApplications } from '../../core/model/readiness.ts'
+import { isReady } from '../../core/model/readiness.ts'
 import type { ErasableDisk } from '../../core/model/installer.ts'
 import { erasableText, expectedAnswer } from '../../core/model/installer.ts'
 import type { MachineFacts } from './machine.ts'
@@ -251,7 +251,7 @@ function markersOf(view: ConsoleView): Map<string, string> {
     ['waits for', wait === undefined ? '' : `${waitingLabel(wait)} ${wait.have}/${wait.need}`],
     ['USB stick', conditionText(agent, 'UsbStick')],
     ['apps', conditionText(agent, 'ApplicationsCurrent')],
-    ['ready', runsApplications(agent?.conditions ?? []) ? 'yes' : ''],
+    ['ready', isReady(agent?.conditions ?? []) ? 'yes' : ''],
     ['disk', view.missing.join('; ')],
     ['errors', view.errors.join('; ')],
   ])

@@ -66,6 +66,7 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   SiteAddress: warning('SiteAddressFailed', 'site'),
   NamesPublished: { ...warning('NameNotPublished', 'site'), local: ['MdnsFailed'] },
   AddressFree: warning('AddressConflict', 'node'),
+  AddressUnique: warning('AddressDuplicate', 'site'),
   PodNetworkFree: warning('PodNetworkFull', 'site'),
   UpstreamDnsUsable: warning('UpstreamDnsFailed', 'site'),
   IdentityTrusted: critical('NodeQuarantined', 'node'),

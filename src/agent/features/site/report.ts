@@ -5,6 +5,7 @@ import { membersById } from '../../../core/model/member.ts'
 import type { MachineProtection } from '../../../core/model/protection.ts'
 import type { NodeView } from '../../../core/node.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
+import { withoutGuesses } from '../../../core/status/why.ts'
 import { unreachedIn } from '../../unreached.ts'
 import { clipped, clippedWord, listMax, pathsMax } from '../../../api/report-limits.ts'
 
@@ -29,8 +30,7 @@ export function nodeReport(
   return {
     ready: status.ready,
     phase: status.phase,
-    problems: status.conditions
-      .filter((condition) => condition.status === 'false')
+    problems: withoutGuesses(status.conditions.filter((condition) => condition.status === 'false'))
       .slice(0, listMax)
       .map(({ type, reason, message, hint, since }) => ({
         type,

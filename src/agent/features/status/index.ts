@@ -10,6 +10,7 @@ import type { Context, Serving } from '../../runtime/feature.ts'
 import type { ApiAddressFeature } from '../api-address/index.ts'
 import type { ServicesFeature } from '../services/index.ts'
 import type { EventsFeature } from '../events/index.ts'
+import { AddressWatch } from './address-watch.ts'
 import { WaitLog } from './wait-log.ts'
 
 /** The work for a status grows with the site, so it is built a second later for every so many nodes. */
@@ -29,6 +30,7 @@ export function statusFeature(
   const resource = (): StatusResource =>
     presentStatus(view(), status(), apiAddress?.report(), services?.report())
   const waits = new WaitLog(context.logger)
+  const addresses = new AddressWatch({ peers: () => context.network.peers() })
   let latest: NodeStatus | undefined
   // Also without a request, so that it is known when a condition has changed.
   const observe = (): NextPass => {
@@ -54,7 +56,7 @@ export function statusFeature(
       },
       ...(notifier.isActive ? [watchdog(context)] : []),
     ],
-    conditions: () => [runtime.condition],
+    conditions: (current) => [addresses.condition(current), runtime.condition],
     routes: {
       'GET /livez': () => ({ apiVersion, kind: 'Health', ok: true }),
       'GET /readyz': (_, response) => {
