@@ -1,10 +1,4 @@
-import {
-  nodeUnreachable,
-  rolloutStalled,
-  type Rule,
-  rules,
-  stalls,
-} from '../../src/agent/features/alerts/rules.ts'
+import { nodeUnreachable, rolloutStalled, type Rule, rules, stalls } from '../../src/site-view/rules.ts'
 import { type ConditionCase, conditionCatalogue } from '../../src/core/model/condition-catalogue.ts'
 
 interface Entry {

@@ -109,7 +109,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     config.k3s.enabled &&
       rolloutObjectFeature(context, { watch: holds, events, isServing, system: rollouts.system }),
     site,
-    await alertsFeature(context, site.observer, hasNoApi ? async () => [] : apps.health),
+    await alertsFeature(context, site.observer),
     // A witness has no Kubernetes API at which to check the applications.
     writeStatus &&
       !hasNoApi &&

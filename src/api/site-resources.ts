@@ -104,7 +104,7 @@ export interface SiteNode {
   /** Generation of its latest plan; -1 if it has none. */
   readonly generation: number
   /**
-   * `ready`: ready, and no condition is false. `degraded`: ready, with a false condition. `waiting`: not ready. `unknown`:
+   * `ready`: ready, and no condition about itself is false. `degraded`: ready, with such a condition. `waiting`: not ready. `unknown`:
    * there is no current report, and `knowledge` says why.
    */
   readonly health: 'ready' | 'degraded' | 'waiting' | 'unknown'
@@ -159,7 +159,7 @@ export interface SiteResource extends Resource<'Site'> {
   readonly plan: PlanSummary | null
   /** How many voters are online, and how many a decision needs; null before the cluster is bootstrapped. */
   readonly quorum: { readonly voters: number; readonly alive: number; readonly need: number } | null
-  /** `ready`: every node is. `waiting`: none is ready, or there is no quorum. `degraded`: anything between. */
+  /** `ready`: no node reports a problem. `waiting`: none is ready, there is no quorum, or the responding node has stalled. `degraded`: anything between. */
   readonly health: 'ready' | 'degraded' | 'waiting'
   /** The state in one line, for example `4 of 5 nodes ready, 1 unknown`. */
   readonly summary: string
@@ -169,10 +169,14 @@ export interface SiteResource extends Resource<'Site'> {
   readonly rollout: SiteRollout | null
   /** Null until the cluster is active. */
   readonly backups: SiteBackups | null
+  /** The responding node's condition `VolumesProtected`. Left out if there are no local volumes. */
+  readonly volumes?: Pick<Condition, 'status' | 'message'>
   readonly admission: Admission
   readonly pending: readonly SitePendingNode[]
   /** Left out if there are none. */
   readonly applications?: readonly AppItem[]
+  /** In a stream: the next line follows within this time. */
+  readonly nextInMs?: number
 }
 
 /** One change in a site. docs/reference/events.md lists the codes and their fields. */
@@ -292,7 +296,7 @@ export interface VolumeItem {
   /** Seconds since 1970; 0 if unknown. */
   readonly createdAt: number
   /**
-   * `stranded`: its node has left, or was removed or banned. `unreachable`: its node has been dead for `dead_after`. Only
+   * `stranded`: its node has left, or was removed or banned. `unreachable`: its node is dead. Only
    * the volume's own node reports `missing` (no directory) and `orphaned` (a directory without a PersistentVolume).
    * `outdated`: a restored etcd names data that has moved since. `set-aside`: data that a move or a restore has replaced.
    */
@@ -307,7 +311,7 @@ export interface VolumeItem {
     | 'set-aside'
   /** Its claim was deleted. Another claim may have that name by now. */
   readonly isReleased?: boolean
-  /** Its node does not answer. The state follows only after `dead_after`, so that a reboot raises no alert. */
+  /** Its node does not answer. While the machine shows signs of life, the state follows only after `dead_after`. */
   readonly isNodeOffline?: boolean
   /** Left out, like all that follows, unless the site backs up volumes. `local`: there is no other machine for a copy. */
   readonly protection?: 'protected' | 'local' | 'pending' | 'unprotected' | 'off' | 'unsupported'

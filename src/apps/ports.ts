@@ -55,8 +55,13 @@ export interface Workloads {
   ): Promise<{ readonly claims: readonly string[]; readonly hasOwners: boolean }>
   /** The images of the pods there that may yet start a container. */
   imagesIn(namespace: string): Promise<readonly string[]>
-  /** The `dropped` parts are about to be uninstalled, which frees their ports. */
-  health(namespace: string, parts: readonly string[], dropped?: readonly string[]): Promise<Health>
+  /** The `dropped` parts are about to be uninstalled, which frees their ports. The nodes in `off` are known to be dead. */
+  health(
+    namespace: string,
+    parts: readonly string[],
+    dropped?: readonly string[],
+    off?: readonly string[],
+  ): Promise<Health>
   /** Which pods fail and why, without their output. */
   diagnose(namespace: string, parts: readonly string[]): Promise<readonly string[]>
   /** Deletes the broken pods of another revision, for which a StatefulSet would wait forever. */

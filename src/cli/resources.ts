@@ -22,7 +22,7 @@ import type { Instant } from '../core/model/ids.ts'
 import { shortId } from '../core/model/ids.ts'
 import { bytesText, formatAge, waitingLabel } from '../core/status/phrases.ts'
 import { isBehind, ownRolloutText } from '../core/status/rollout-machine.ts'
-import { isReady } from '../core/model/readiness.ts'
+import { isReady, isStalled } from '../core/model/readiness.ts'
 import { type Column, folded, formatTable, type TableView } from '../terminal/table.ts'
 
 // How people see each resource: as columns of a table, or as text. `now` is the time on the agent's clock.
@@ -161,26 +161,30 @@ function waitingColumns(now: Instant): readonly Column<Waiting>[] {
 /** `muster status` for people: this node, what it waits for, and the conditions that need attention. */
 export function statusText(status: StatusResource, view: TableView): string {
   const { assignment, plan, now } = status
-  const ready = isReady(status.conditions)
+  const [ready, wide] = [isReady(status.conditions), view.wide === true]
   const facts: readonly (readonly [string, string])[] = [
-    ['Node', `${status.hostname} (${status.nodeId}), muster ${status.version}`],
-    ['Phase', `${status.phase}${ready ? ', ready' : ''}${status.note === '' ? '' : `: ${status.note}`}`],
+    ['Node', `${status.hostname}${wide ? ` (${status.nodeId})` : ''}, muster ${status.version}`],
+    [
+      'Phase',
+      isStalled(status.conditions)
+        ? 'stalled by its disk: the rest of this status may be outdated'
+        : `${status.phase}${ready ? ', ready' : ''}${status.note === '' ? '' : `: ${status.note}`}`,
+    ],
     [
       'Role',
       assignment === null
         ? 'none yet'
-        : `${roleText(assignment)} as ${assignment.name}, ${assignment.address4}, ${assignment.address6}`,
+        : `${roleText(assignment)} as ${assignment.name}${wide ? `, ${assignment.address4}, ${assignment.address6}` : ''}`,
     ],
-    [
-      'Plan',
-      plan === null
-        ? 'none yet'
-        : `generation ${plan.generation}, ${plan.phase}${plan.phase === 'active' ? '' : plan.epoch === 0 ? ' (bootstrapping)' : ' (restoring)'}, ${plan.hash.slice(0, 12)} of cluster ${plan.clusterId.slice(0, 12)}`,
-    ],
-    [
-      'Nodes',
-      `${status.members.alive} of ${status.members.known} alive, ${status.peers.connected} connected`,
-    ],
+    ...(wide ? [['Plan', planLine(plan)] as const] : []),
+    ...(isStalled(status.conditions)
+      ? []
+      : [
+          [
+            'Nodes',
+            `${status.members.alive} of ${status.members.known} alive, ${status.peers.connected} connected`,
+          ] as const,
+        ]),
     ...(status.applications?.urls.length ? [['Apps', applicationsText(status.applications)] as const] : []),
     ...(status.apiAddress === undefined ? [] : [['API', apiAddressText(status.apiAddress)] as const]),
     ...status.conditions.flatMap(({ type, status: state, message }) =>
@@ -204,6 +208,12 @@ export function statusText(status: StatusResource, view: TableView): string {
   const isHealthy = status.waiting.length === 0 && conditions.every(({ status: state }) => state !== 'false')
   const next = isHealthy ? '' : '\nRun `muster why` to see what to do.\n'
   return `${factLines(facts, view)}\n${awaited}${table}${next}`
+}
+
+function planLine(plan: StatusResource['plan']): string {
+  if (plan === null) return 'none yet'
+  const stage = plan.phase === 'active' ? '' : plan.epoch === 0 ? ' (bootstrapping)' : ' (restoring)'
+  return `generation ${plan.generation}, ${plan.phase}${stage}, ${plan.hash.slice(0, 12)} of cluster ${plan.clusterId.slice(0, 12)}`
 }
 
 /** Lines like `Role:     worker as h1`. */
@@ -274,7 +284,7 @@ export function volumesText({ source, items }: VolumeList, view: TableView): str
   )
   const offline = items
     .filter(({ state, isNodeOffline }) => state === 'available' && isNodeOffline)
-    .map(({ node }) => `${node} is offline. Unless it returns soon, its volumes become unreachable.\n`)
+    .map(({ node }) => `The agent of ${node} does not answer. See \`muster why\`.\n`)
   return [formatTable(volumeColumns, items, view), ...new Set(offline), ...problems, note].join('')
 }
 

@@ -1,6 +1,9 @@
 import type { EventList, SiteEvent, SiteNode, SiteResource } from '../api/site-resources.ts'
 import { protectionText } from '../core/model/protection.ts'
 import { formatAge, listed } from '../core/status/phrases.ts'
+import { judgeSite, overallOf } from '../site-view/health.ts'
+import { problemsOf } from '../site-view/problems.ts'
+import type { Problem } from '../site-view/view.ts'
 import type { Column, TableView } from '../terminal/table.ts'
 import { folded, formatTable } from '../terminal/table.ts'
 
@@ -20,11 +23,11 @@ const nodeColumns: readonly Column<SiteNode>[] = [
   { title: 'HEALTH', of: ({ health }) => health },
   { title: 'ROLE', of: ({ role, witness }) => (witness ? 'witness' : role) },
   { title: 'ZONE', of: ({ zone }) => zone, wide: true },
-  { title: 'ADDRESS', of: ({ address4 }) => address4 },
-  { title: 'MACHINE', of: ({ addresses }) => addresses[0] ?? '', wide: true },
-  { title: 'VERSION', of: ({ version }) => version },
+  { title: 'ADDRESS', of: ({ addresses }) => addresses[0] ?? '' },
+  { title: 'OVERLAY', of: ({ address4 }) => address4, wide: true },
+  { title: 'VERSION', of: ({ imageVersion, version }) => imageVersion || version },
+  { title: 'MUSTER', of: ({ version }) => version, wide: true },
   { title: 'K3S', of: ({ k3sVersion }) => k3sVersion, wide: true },
-  { title: 'IMAGE', of: ({ imageVersion }) => imageVersion, wide: true },
   {
     title: 'PROTECTION',
     of: reported(({ protection }) => protection && protectionText(protection)),
@@ -56,37 +59,70 @@ const nodeColumns: readonly Column<SiteNode>[] = [
   },
 ]
 
-/** The text of `muster status --all`. */
-export function siteText(site: SiteResource, view: TableView): string {
-  const { plan, quorum, rollout, backups, pending } = site
+/**
+ * The text of `muster status` for a whole site. It begins with what its owner asks first.
+ * @param address where the applications answer
+ */
+export function siteText(site: SiteResource, view: TableView, address = ''): string {
+  const { plan, quorum, rollout, pending } = site
+  const { applications, data, ageMs, isStale } = judgeSite(site)
   const line = (text: string): string => `${folded(text, view.width, 10)}\n`
+  const age = ageMs < 5_000 ? '' : `, from reports up to ${formatAge(ageMs)} old`
   const head = [
-    `Site:     ${site.summary}; as ${site.via.name} sees it`,
-    plan === null || quorum === null
-      ? 'Cluster:  not bootstrapped yet'
-      : `Cluster:  ${plan.clusterId.slice(0, 8)}, ${plan.phase === 'active' ? 'active' : 'bootstrapping'}, plan ${plan.generation}; ${quorum.alive} of ${quorum.voters} voters online`,
+    `Apps:     ${applications?.text ?? 'None installed by muster.'}${address && applications?.tone !== 'bad' ? ` Address: ${address}` : ''}`,
+    `Data:     ${data.text}`,
+    `Site:     ${overallOf(site).summary}; as ${site.via.name} sees it${age}`,
+    ...(plan?.phase === 'active'
+      ? []
+      : [`Cluster:  ${plan === null ? 'not bootstrapped yet' : 'bootstrapping'}`]),
+    ...(view.wide === true && plan !== null && quorum !== null
+      ? [
+          `Plan:     generation ${plan.generation} of cluster ${plan.clusterId.slice(0, 8)}; ${quorum.alive} of ${quorum.voters} voters online`,
+        ]
+      : []),
     ...(rollout === null ? [] : [`Rollout:  ${rollout.message}`]),
-    ...(backups === null ? [] : [`Backups:  ${backups.message}`]),
-    ...pending.map(({ hostname, fingerprint }) => `Pending:  ${fingerprint} ${hostname}`),
+    ...pending.map(
+      ({ hostname, fingerprint }) => `Pending:  ${fingerprint} ${hostname}: see \`muster access\``,
+    ),
   ]
-  return `${head.map(line).join('')}\n${formatTable(nodeColumns, site.nodes, view)}${findingsText(site, view)}`
+  const nodes = site.nodes.map((node): SiteNode =>
+    isStale && !node.self ? { ...node, health: 'unknown' } : node,
+  )
+  const findings = findingsOf(site).map(
+    ({ message, hint }) =>
+      `\n${folded(message, view.width, 2)}\n${hint && `  ${folded(hint, view.width && view.width - 2, 2)}\n`}`,
+  )
+  return `${head.map(line).join('')}\n${formatTable(nodeColumns, nodes, view)}${findings.join('')}`
 }
 
-/** What needs attention. A sentence that several nodes report is shown once. */
-function findingsText({ nodes }: SiteResource, { width }: TableView): string {
-  const findings = nodes.flatMap(({ name, health, summary, report }) => {
-    const problems = health === 'unknown' ? [] : (report?.problems ?? [])
-    const isExplained = health === 'ready' || problems.some(({ message }) => message === summary)
-    return [...(isExplained ? [] : [{ message: summary, hint: '' }]), ...problems].map(
-      ({ message, hint }) => ({ name, message, hint }),
-    )
-  })
-  return [...Map.groupBy(findings, ({ message }) => message)]
-    .map(([message, all]) => {
-      const hint = all[0]?.hint ? `  ${folded(all[0].hint, width && width - 2, 2)}\n` : ''
-      return `\n${folded(`${listed(all.map(({ name }) => name))}: ${message}`, width, 2)}\n${hint}`
-    })
-    .join('')
+/**
+ * What needs attention, most urgent first, with the names of the nodes that report it.
+ * @param skipped a node whose own findings are shown already
+ */
+export function findingsOf(site: SiteResource, skipped = ''): readonly Pick<Problem, 'message' | 'hint'>[] {
+  const names = new Map(site.nodes.map(({ nodeId, name }) => [nodeId, name]))
+  const problems = problemsOf(site, 'message')
+  const silent = site.nodes.filter(
+    ({ nodeId, health }) =>
+      health === 'unknown' && !problems.some(({ aboutIds }) => aboutIds.includes(nodeId)),
+  )
+  const isSkipped = ({ title, nodeIds, aboutIds }: Problem): boolean =>
+    nodeIds.includes(skipped) ||
+    // The same problem of the cluster, in other words.
+    (!aboutIds.some((id) => nodeIds.includes(id)) &&
+      problems.some((one) => one.title === title && one.nodeIds.includes(skipped)))
+  return [
+    ...problems
+      .filter((one) => !isSkipped(one))
+      .map(({ nodeIds, message, hint }) => ({
+        message: `${listed(nodeIds.map((id) => names.get(id) ?? id).toSorted())}: ${message}`,
+        hint,
+      })),
+    ...[...Map.groupBy(silent, ({ summary }) => summary)].map(([summary, all]) => ({
+      message: `${listed(all.map(({ name }) => name))}: ${summary}`,
+      hint: '',
+    })),
+  ]
 }
 
 const codeColumns = 18

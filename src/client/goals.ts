@@ -10,6 +10,9 @@ import { usage } from '../errors/index.ts'
 export const planPhases = ['chartered', 'granted', 'active'] as const
 export const nodePhases = ['discovery', 'membership', 'plan', 'overlay', 'install', 'k3s'] as const
 
+/** Goals about the whole site. The responding node must be ready for them too. */
+export const siteGoals: readonly string[] = ['applications', 'healthy']
+
 /** Turns a goal into a predicate of the status. Throws ERR_USAGE. */
 export function parseGoal(text: string): (status: StatusResource) => boolean {
   const planRank = planPhases.findIndex((phase) => phase === text)
@@ -18,7 +21,8 @@ export function parseGoal(text: string): (status: StatusResource) => boolean {
   }
   const phaseRank = nodePhases.findIndex((phase) => phase === text)
   if (phaseRank >= 0) return ({ phase }) => nodePhases.findIndex((each) => each === phase) >= phaseRank
-  if (text === 'ready') return (status) => status.plan?.phase === 'active' && isReady(status.conditions)
+  if (text === 'ready' || siteGoals.includes(text))
+    return (status) => status.plan?.phase === 'active' && isReady(status.conditions)
   const generation = /^plan=(\d{1,9})$/.exec(text)?.[1]
   if (generation !== undefined) return ({ plan }) => plan !== null && plan.generation >= Number(generation)
   if (/^[A-Z][A-Za-z0-9]+$/.test(text))

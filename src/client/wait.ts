@@ -1,7 +1,7 @@
 import { callRoute, silenceMsMax, streamRoute } from '../api/call.ts'
 import type { StatusResource } from '../api/resources.ts'
 import { MusterError, usage } from '../errors/index.ts'
-import { parseGoal, waitingLine } from './goals.ts'
+import { parseGoal, siteGoals, waitingLine } from './goals.ts'
 import { didYouMean } from './input.ts'
 import { type Session, slowAfterMs } from './session.ts'
 import type { WaitOptions } from './types.ts'
@@ -28,9 +28,9 @@ export async function waitFor(
     try {
       status = await readStatus(session, giveUpAt - performance.now())
       refuseUnknownCondition(goal, status)
-      if (isReached(status)) return status
-      const [first] = status.waiting
-      awaited = first === undefined ? `${goal}, in phase ${status.phase}` : waitingLine(first, status.now)
+      const missing = isReached(status) ? await missingInSite(session, goal) : missingOnNode(goal, status)
+      if (missing === undefined) return status
+      awaited = missing
     } catch (error) {
       session.signal.throwIfAborted()
       // The agent may be starting: wait for it too.
@@ -52,6 +52,21 @@ export async function waitFor(
     }
     await session.sleep(pollIntervalMs)
   }
+}
+
+function missingOnNode(goal: string, { waiting: [first], phase, now }: StatusResource): string {
+  return first === undefined ? `${goal}, in phase ${phase}` : waitingLine(first, now)
+}
+
+/** Undefined: nothing, or the goal is not about the site. */
+async function missingInSite(session: Session, goal: string): Promise<string | undefined> {
+  if (!siteGoals.includes(goal)) return undefined
+  const { judgeSite } = await import('../site-view/health.ts')
+  const { tone, headline, applications } = judgeSite(await session.call('GET /v1/site'))
+  if (applications !== undefined && applications.tone !== 'good')
+    return `the applications: ${applications.text}`
+  if (goal === 'applications') return applications ? undefined : 'the first application'
+  return tone === 'good' ? undefined : `the site: ${headline}`
 }
 
 /** An agent that hangs does not hold the caller long beyond its time-out. */

@@ -16,8 +16,14 @@ const clusterConditions: ReadonlySet<string> = new Set([
   'VolumesProtected',
   'ManifestsCurrent',
   'ApplicationsCurrent',
+  'ApplicationsReady',
+  'AddressUnique',
   'UsbStick',
 ])
+
+export function isAboutNode({ type }: { readonly type: string }): boolean {
+  return !clusterConditions.has(type)
+}
 
 /** A wait that lasts longer needs an operator. */
 export const patienceMs = 300_000
@@ -76,7 +82,7 @@ function stateOf({ health, liveness, report, role }: SiteNode): Pick<NodeView, '
   if (liveness === 'left') return { tone: 'unknown', state: 'Leaving' }
   if (health === 'unknown' || report === null) return { tone: 'unknown', state: 'Unknown' }
   if (health !== 'waiting')
-    return report.problems.every(({ type }) => clusterConditions.has(type))
+    return !report.problems.some(isAboutNode)
       ? { tone: 'good', state: 'Ready' }
       : { tone: 'warn', state: 'Degraded' }
   if (report.waiting.some(({ forMs }) => forMs > patienceMs)) return { tone: 'warn', state: 'Not ready' }

@@ -1,13 +1,12 @@
-import { appsText } from '../api/app-text.ts'
 import type { BackupItem } from '../api/resources.ts'
 import type { PlanChange, SiteEvent, SiteResource, SiteRollout, VolumeItem } from '../api/site-resources.ts'
 import { majorityOf } from '../core/model/majority.ts'
-import { are, bytesText, counted } from '../core/status/phrases.ts'
+import { bytesText, counted } from '../core/status/phrases.ts'
 import { type RolloutProgress, rolloutStatusText } from '../core/status/rollout-machine.ts'
-import { nodesOf, pathsOf } from './nodes.ts'
-import { problemsOf } from './problems.ts'
-import type { Figure, NodeView, PlanView, Problem, RolloutView, SiteView, Tone } from './view.ts'
-import { agoText } from './view.ts'
+import { judgeSite } from './health.ts'
+import { pathsOf } from './nodes.ts'
+import type { Figure, NodeView, PlanView, RolloutView, SiteView, Tone } from './view.ts'
+import { agoText, outdated } from './view.ts'
 
 /** What a view is made of. Events and plans have the oldest first, as the API returns them. */
 export interface SiteFacts {
@@ -26,18 +25,18 @@ const gapsShownMax = 3
 
 /** The site as both dashboards show it. Pure. It copies named fields only, so a node cannot add anything to a view. */
 export function presentView({ site, events, gaps = [], plans, backups, volumes = [] }: SiteFacts): SiteView {
-  const nodes = nodesOf(site)
-  const problems = problemsOf(site)
+  const { tone, headline, applications, nodes, problems, isStale } = judgeSite(site)
   const nowMs = Date.parse(site.time)
   const age = (timeMs: number): number => Math.max(0, nowMs - timeMs)
   const nameOf = (id: string): string => nodes.find((node) => node.id === id)?.name ?? id.slice(-6)
-  return {
-    ...verdict(site, nodes, problems),
+  const view: SiteView = {
+    tone,
+    headline,
     viewpoint: site.via.name,
     cluster: site.plan?.clusterId.slice(0, 12) ?? '',
     generation: site.plan?.generation ?? -1,
-    ...(site.applications && { applications: appsText(site.applications) }),
-    figures: [nodeFigure(nodes), serverFigure(site), planFigure(site), backupFigure(site, age)],
+    ...(applications && { applications: applications.text }),
+    figures: [nodeFigure(nodes), serverFigure(site), versionFigure(nodes), backupFigure(site, age)],
     nodes,
     paths: pathsOf(site),
     problems,
@@ -82,49 +81,7 @@ export function presentView({ site, events, gaps = [], plans, backups, volumes =
       holders: holders.map(nameOf),
     })),
   }
-}
-
-function verdict(
-  { plan, quorum, rollout, pending, via }: SiteResource,
-  nodes: readonly NodeView[],
-  problems: readonly Problem[],
-): Pick<SiteView, 'tone' | 'headline'> {
-  const who = (tone: Tone): string | undefined => {
-    const some = nodes.filter((node) => node.tone === tone)
-    if (some.length === 0) return undefined
-    return `${some.length <= 2 ? some.map(({ name }) => name).join(' and ') : `${some.length} nodes`} ${are(some.length)}`
-  }
-  const worst = (tone: Tone): string | undefined => problems.find((one) => one.tone === tone)?.title
-  const cases: readonly (readonly [Tone, string | false | undefined])[] = [
-    // The node cannot tell whether the others are dead, or work without it.
-    ['bad', quorum !== null && quorum.alive < quorum.need && `${via.name} cannot reach a quorum`],
-    ['bad', plan?.phase === 'active' && worst('bad')],
-    ['bad', rollout?.state === 'halted' && 'The rollout has halted'],
-    ['warn', who('bad') && `${who('bad')} unreachable`],
-    ['warn', plan?.phase !== 'active' && who('warn') && 'The bootstrap is stuck'],
-    ['busy', plan === null && 'The nodes are discovering each other'],
-    ['busy', plan?.phase !== 'active' && 'The cluster is bootstrapping'],
-    ['unknown', who('unknown') && `${who('unknown')} not reporting`],
-    ['warn', rollout?.state === 'paused' && 'The rollout is paused'],
-    [
-      'busy',
-      (rollout?.state === 'going' || rollout?.state === 'waiting') &&
-        !who('warn') &&
-        `Rolling out ${rollout.target}`,
-    ],
-    ['warn', worst('warn')],
-    [
-      'warn',
-      pending.length > 0 &&
-        `${counted(pending.length, 'machine')} ${are(pending.length)} waiting to be admitted`,
-    ],
-    ['busy', who('busy') && `${who('busy')} not ready yet`],
-  ]
-  const [tone, headline] = cases.find(([, text]) => text) ?? ['good']
-  return {
-    tone,
-    headline: headline || (nodes.length === 1 ? 'The node is ready' : `All ${nodes.length} nodes are ready`),
-  }
+  return isStale ? { ...outdated(view), tone, headline } : view
 }
 
 function nodeFigure(nodes: readonly NodeView[]): Figure {
@@ -165,11 +122,15 @@ function serverFigure({ plan, quorum, nodes }: SiteResource): Figure {
   }
 }
 
-function planFigure({ plan, nodes }: SiteResource): Figure {
-  if (plan === null) return { label: 'Plan', value: 'None', detail: 'Not agreed yet', tone: 'unknown' }
-  const have = nodes.filter(({ generation }) => generation >= plan.generation).length
-  const detail = have === nodes.length ? 'On every node' : `On ${have} of ${nodes.length} nodes`
-  return { label: 'Plan', value: `#${plan.generation}`, detail, tone: 'good' }
+/** Of the OS image, or of muster on another system. */
+function versionFigure(nodes: readonly NodeView[]): Figure {
+  const groups = Map.groupBy(
+    nodes.filter(({ version }) => version !== ''),
+    ({ version }) => version,
+  )
+  const [value = 'Unknown', most = []] = [...groups].toSorted(([, a], [, b]) => b.length - a.length)[0] ?? []
+  const detail = most.length === nodes.length ? 'On every node' : `On ${most.length} of ${nodes.length} nodes`
+  return { label: 'Version', value, detail, tone: 'good' }
 }
 
 function backupFigure({ backups }: SiteResource, age: (timeMs: number) => number): Figure {
@@ -180,6 +141,7 @@ function backupFigure({ backups }: SiteResource, age: (timeMs: number) => number
   return {
     label,
     value: agoText(age(takenAt * 1_000)),
+    ageMs: age(takenAt * 1_000),
     detail: `On ${counted(holders.length, 'node')}`,
     tone,
   }

@@ -1,17 +1,9 @@
-import type { SiteNode, SiteResource } from '../api/site-resources.ts'
+import type { SiteNode, SiteProblem, SiteResource } from '../api/site-resources.ts'
 import { waitingLabel } from '../core/status/phrases.ts'
 import { isPodCondition } from '../core/model/readiness.ts'
-import { patienceMs } from './nodes.ts'
+import { isAboutNode, patienceMs } from './nodes.ts'
+import { hasNoK3s, ruleOf } from './rules.ts'
 import { bySeverity, type Problem } from './view.ts'
-
-/** If one of these is false, the cluster does not work. */
-const vital: ReadonlySet<string> = new Set([
-  'VotersQuorum',
-  'EtcdQuorum',
-  'EtcdWritable',
-  'NoFork',
-  'StateWritable',
-])
 
 /** These are false on every node that is starting, and its wait says more. */
 const stages: ReadonlySet<string> = new Set([
@@ -21,29 +13,44 @@ const stages: ReadonlySet<string> = new Set([
   'OverlayReady',
   'K3sReady',
   'EtcdRedundant',
+  'ApplicationsReady',
 ])
 
-/** What the nodes wait for and warn of, each thing once, in the words of the viewpoint if it reports it too. */
-export function problemsOf({ nodes, pending }: SiteResource): readonly Problem[] {
-  const all = nodes
+/**
+ * What the nodes wait for and warn of, each thing once, in the words of the viewpoint if it reports it too.
+ * @param key what makes two of them the same thing
+ */
+export function problemsOf(site: SiteResource, key: 'title' | 'message' = 'title'): readonly Problem[] {
+  const all = site.nodes
     .toSorted((a, b) => Number(b.self) - Number(a.self))
-    .flatMap((node) => problemsAt(node, pending.length > 0))
-  return [...Map.groupBy(all, ({ title }) => title).values()]
+    .flatMap((node) => problemsAt(node, site))
+  return [...Map.groupBy(all, (one) => one[key]).values()]
     .flatMap((same) =>
       same.slice(0, 1).map((first) => ({
         ...first,
         tone: same.toSorted(bySeverity)[0]?.tone ?? first.tone,
         nodeIds: [...new Set(same.flatMap(({ nodeIds }) => nodeIds))],
+        aboutIds: [...new Set(same.flatMap(({ aboutIds }) => aboutIds))],
       })),
     )
     .toSorted(bySeverity)
 }
 
-function problemsAt(
-  { nodeId, knowledge, report, summary }: SiteNode,
-  listsPending: boolean,
-): readonly Problem[] {
-  const common = { nodeIds: [nodeId], hint: '', progress: null }
+/** A problem of the cluster is about the nodes that it names, if they are offline, and not about those that report it. */
+function subjectsOf(problem: SiteProblem, reporter: string, { nodes }: SiteResource): readonly string[] {
+  if (isAboutNode(problem)) return [reporter]
+  const words = problem.message.split(/[\s,;:()]+|\.(?= |$)/)
+  const isSubject = ({ name, liveness }: SiteNode): boolean =>
+    words.includes(name) && (liveness !== 'alive' || problem.type === 'AddressUnique')
+  return nodes.filter(isSubject).map(({ nodeId }) => nodeId)
+}
+
+function problemsAt(node: SiteNode, site: SiteResource): readonly Problem[] {
+  const { nodeId, knowledge, report, summary } = node
+  // The site lists the pending machines. A report that is a few seconds older may name one that has been admitted.
+  const isAdmitted = ({ message }: SiteProblem): boolean =>
+    site.nodes.some(({ hostname }) => message.startsWith(`${hostname} `))
+  const common = { nodeIds: [nodeId], aboutIds: [nodeId], hint: '', progress: null }
   if (knowledge === 'unsupported' || knowledge === 'refused')
     return [{ ...common, tone: 'unknown', title: 'No report', message: summary }]
   if (knowledge !== 'current' || report === null) return []
@@ -57,13 +64,15 @@ function problemsAt(
   const isStarting = !report.ready && waits[0]?.tone === 'busy'
   const conditions = report.problems
     .filter((one) => !(isPodCondition(one) && one.reason === 'Starting'))
-    .filter(({ type }) => !(isStarting && stages.has(type)) && !(listsPending && type === 'Admission'))
-    .map(({ type, reason, message, hint }): Problem => ({
+    .filter(({ type }) => !(isStarting && stages.has(type)) && !(type === 'K3sReady' && hasNoK3s(node)))
+    .filter((one) => one.type !== 'Admission' || (site.pending.length === 0 && !isAdmitted(one)))
+    .map((one): Problem => ({
       ...common,
-      tone: vital.has(type) || isPodCondition({ type }) ? 'bad' : 'warn',
-      title: titles[type] ?? wordsOf(reason),
-      message,
-      hint,
+      aboutIds: subjectsOf(one, nodeId, site),
+      tone: ruleOf(one.type)?.severity === 'critical' ? 'bad' : 'warn',
+      title: titles[one.type] ?? wordsOf(one.reason),
+      message: one.message,
+      hint: one.hint,
     }))
   return [
     ...conditions,
@@ -78,7 +87,7 @@ const titles: Readonly<Record<string, string>> = {
   PeersFound: 'No peers',
   Chartered: 'No initial plan',
   ClusterActive: 'The cluster is not active',
-  VotersQuorum: 'The voters have no quorum',
+  VotersQuorum: 'muster has no quorum',
   EtcdQuorum: 'etcd has no quorum',
   EtcdRedundant: 'etcd is not redundant',
   K3sReady: 'k3s is not ready',
@@ -87,6 +96,10 @@ const titles: Readonly<Record<string, string>> = {
   DnsResolves: 'Cluster DNS is down',
   OverlayReady: 'The overlay is not ready',
   RolledOut: 'The rollout is not complete',
+  AddressUnique: 'Nodes share an address',
+  StateWritable: 'A disk cannot be written',
+  ApplicationsReady: 'Applications are not ready',
+  VolumesAvailable: 'Volumes are unavailable',
   BackedUp: 'Backups need attention',
 }
 

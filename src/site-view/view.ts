@@ -8,13 +8,15 @@ export interface SiteView {
   readonly tone: Tone
   /** The state of the site in a few words. */
   readonly headline: string
+  /** Nothing in it is known to be true any more. */
+  readonly isOutdated?: true
   /** The node through which the site is seen. Each side of a partition sees another site. */
   readonly viewpoint: string
   /** Short form of the cluster's id; empty before the bootstrap. */
   readonly cluster: string
   /** Generation of the latest plan; -1 if there is none. */
   readonly generation: number
-  /** The versions of its applications, if it has any. */
+  /** The versions and the state of its applications, if it has any. */
   readonly applications?: string
   /** Only in a view from an off-site status. The two ages are as `agoText` writes them. */
   readonly offsite?: { readonly channels: string; readonly backup: string; readonly written: string }
@@ -43,6 +45,8 @@ export interface Figure {
   readonly value: string
   readonly detail: string
   readonly tone: Tone
+  /** Set if the value is this age, which goes on counting. */
+  readonly ageMs?: number
 }
 
 export interface NodeView {
@@ -84,6 +88,8 @@ export interface Problem {
   readonly message: string
   readonly hint: string
   readonly nodeIds: readonly string[]
+  /** The nodes that it is about. */
+  readonly aboutIds: readonly string[]
   readonly progress: { readonly have: number; readonly need: number } | null
 }
 
@@ -162,9 +168,10 @@ export function worstFirst<Entry extends SiteEntry>(sites: readonly Entry[]): re
 }
 
 /** The last view of a site that can no longer be reached: nothing in it is known to be true. */
-export function outdated(view: SiteView): SiteView {
+export function outdated({ applications: _, ...view }: SiteView): SiteView {
   return {
     ...view,
+    isOutdated: true,
     tone: 'unknown',
     headline: 'State unknown',
     figures: view.figures.map((figure) => ({ ...figure, tone: 'unknown' })),

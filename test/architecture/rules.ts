@@ -84,7 +84,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'os/site-config',
     'components',
   ],
-  agent: ['core', 'apps', 'config', 'api', 'components', 'agent'],
+  agent: ['core', 'apps', 'config', 'api', 'site-view', 'components', 'agent'],
   lab: ['core', 'config', 'components', 'api', 'client', 'os/model', 'os/boot', 'os/image', 'lab'],
   'os/model': ['core', 'os/model'],
   'os/ports': ['core', 'os/model'],
@@ -142,6 +142,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   client: [
     'apps',
+    'site-view',
     'os/registry',
     'os/releases',
     'core',

@@ -1,5 +1,6 @@
 import type { AppDiff, AppItem, AppList } from '../../api/app-resources.ts'
 import { apiVersion } from '../../api/resources.ts'
+import type { SiteResource } from '../../api/site-resources.ts'
 import { isFinal } from '../../apps/record.ts'
 import { settingsDigest } from '../../apps/settings-digest.ts'
 import { unknownApp } from '../../client/apps/requests.ts'
@@ -7,9 +8,11 @@ import { networkOfFolder } from '../../client/folder/cluster.ts'
 import { noteSeen, requireAppSeen } from '../../client/folder/seen.ts'
 import type { AppOptions, AppSettings } from '../../client/types.ts'
 import { type ExitCode, MusterError } from '../../errors/index.ts'
+import { judgeApp, judgeSite, type Verdict } from '../../site-view/health.ts'
 import { type Column, formatTable, type TableView } from '../../terminal/table.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
 import type { Invocation } from '../command.ts'
+import { asTyped } from '../commands/observing.ts'
 import { formatOf, printResource } from '../render.ts'
 import { addressLine } from './address.ts'
 import { appOptionsOf } from './options.ts'
@@ -57,17 +60,35 @@ async function optionsForAgent(invocation: Invocation, mustBeCurrent: boolean): 
 
 export async function status(invocation: Invocation): Promise<ExitCode> {
   const [name] = invocation.words
-  const list = await (await clientOf(invocation)).apps(optionsOf(invocation))
+  const { terminal } = invocation
+  const client = await clientOf(invocation)
+  const list = await client.apps(optionsOf(invocation))
   const items = list.items.filter((each) =>
     name === undefined ? each.step !== 'removed' : each.name === name,
   )
   if (list.source === 'cache')
-    invocation.terminal.stderr.write('warning: no server responds, so this is what the node heard last\n')
+    terminal.stderr.write('warning: no server responds, so this is what the node heard last\n')
   else if (name !== undefined && items.length === 0) throw unknownApp(name, list)
-  await printApps(invocation, { ...list, items })
-  if (items.some(({ running }) => running)) invocation.terminal.stderr.write(await addressLine(invocation))
-  if (items.some(({ step }) => step === 'failed')) return 1
-  return list.source === 'cluster' && items.every(({ step }) => isFinal(step)) ? 0 : 3
+  const site = items.some(({ running }) => running) ? await client.site(optionsOf(invocation)) : undefined
+  const verdicts = new Map(
+    items.flatMap((item) =>
+      site && item.running && isFinal(item.step) ? [[item.name, judgeApp(site, item)] as const] : [],
+    ),
+  )
+  const doubts = new Map([...verdicts].filter(([, { tone }]) => tone === 'bad' || tone === 'unknown'))
+  await printApps(invocation, { ...list, items }, doubts)
+  if (site && doubts.size === 0) terminal.stderr.write(await addressLine(invocation))
+  else if (site) terminal.stderr.write(asTyped(invocation, causesText(site)))
+  if (items.some(({ step }) => step === 'failed') || doubts.values().some(({ tone }) => tone === 'bad'))
+    return 1
+  return list.source === 'cluster' && doubts.size === 0 && items.every(({ step }) => isFinal(step)) ? 0 : 3
+}
+
+/** What is so wrong with the site that it may be why an application is not ready. */
+function causesText(site: SiteResource): string {
+  const causes = judgeSite(site).problems.filter(({ tone }) => tone === 'bad')
+  const lines = causes.map(({ message, hint }) => `${message} ${hint}`.trim())
+  return `${[...lines, 'Run `muster why` for more.'].join('\n')}\n`
 }
 
 export async function diff(invocation: Invocation): Promise<void> {
@@ -76,7 +97,7 @@ export async function diff(invocation: Invocation): Promise<void> {
   await printResource(invocation.terminal, formatOf(invocation), found, () => diffText(found))
 }
 
-const columns: readonly Column<AppItem>[] = [
+const columns: readonly Column<Omit<AppItem, 'step'> & { readonly step: string }>[] = [
   { title: 'NAME', of: ({ name }) => name },
   { title: 'NAMESPACE', of: ({ namespace }) => namespace },
   { title: 'RUNNING', of: ({ running }) => running?.version ?? '-' },
@@ -88,10 +109,22 @@ const columns: readonly Column<AppItem>[] = [
   { title: 'IMAGES MISSING ON', of: ({ lacking }) => lacking.join(',') || '-' },
 ]
 
-function printApps(invocation: Invocation, list: AppList): Promise<void> {
-  const notes = list.items.flatMap(({ name, message, notes }) =>
-    [message, ...notes].filter(Boolean).map((line) => `${name}: ${line}\n`),
-  )
+/** @param doubts the applications that are not known to be ready */
+function printApps(
+  invocation: Invocation,
+  list: AppList,
+  doubts: ReadonlyMap<string, Verdict> = new Map(),
+): Promise<void> {
+  const notes = list.items.flatMap(({ name, step, message, notes }) => {
+    const doubt = doubts.get(name)
+    // The notes say how to get older data back, which is no remedy for an outage.
+    const lines = [message, ...(doubt && step === 'running' ? [] : notes)].filter(Boolean)
+    return [...(doubt ? [`${doubt.text}\n`] : []), ...lines.map((line) => `${name}: ${line}\n`)]
+  })
+  const rows = list.items.map((item) => {
+    const tone = item.step === 'running' ? doubts.get(item.name)?.tone : undefined
+    return tone === undefined ? item : { ...item, step: tone === 'bad' ? 'not ready' : 'unknown' }
+  })
   const none =
     list.source === 'cluster'
       ? list.isArriving === true
@@ -101,7 +134,7 @@ function printApps(invocation: Invocation, list: AppList): Promise<void> {
   const text = (view: TableView): string =>
     list.items.length === 0
       ? none
-      : [formatTable(columns, list.items, view), notes.join('')].filter(Boolean).join('\n')
+      : [formatTable(columns, rows, view), notes.join('')].filter(Boolean).join('\n')
   return printResource(invocation.terminal, formatOf(invocation), list, text)
 }
 

@@ -1,10 +1,12 @@
 import { existsSync } from 'node:fs'
 import type { EventList } from '../../api/site-resources.ts'
+import { applicationsText } from '../../terminal/applications-text.ts'
 import { Redraw } from '../../terminal/redraw.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
 import { durationMs, usage, wholeNumber } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, formatterOf, printResource } from '../render.ts'
+import { isForSite } from '../site-access.ts'
 
 export const observingCommands: readonly Command[] = [
   {
@@ -41,7 +43,7 @@ written on this computer.`,
   },
 ]
 
-/** `muster status --all`. */
+/** `muster status` for the whole site. */
 export async function showSite(invocation: Invocation): Promise<void> {
   const { terminal, flags } = invocation
   const { siteText } = await import('../site-text.ts')
@@ -49,15 +51,24 @@ export async function showSite(invocation: Invocation): Promise<void> {
   const format = await formatterOf(terminal, formatOf(invocation))
   if (!flags.isSet('watch')) {
     const site = await client.site(optionsOf(invocation))
-    return void terminal.stdout.write(format(site, (view) => siteText(site, view)))
+    const { applications } = (await client.status(optionsOf(invocation)).catch(() => undefined)) ?? {}
+    const address = applications?.urls.length ? applicationsText(applications) : ''
+    return void terminal.stdout.write(
+      format(site, (view) => asTyped(invocation, siteText(site, view, address))),
+    )
   }
   const screen = new Redraw(terminal.stdout)
   for await (const site of client.watchSite(reportingLosses(invocation, () => screen.forget()))) {
-    const text = (): string => format(site, (view) => siteText(site, view))
+    const text = (): string => format(site, (view) => asTyped(invocation, siteText(site, view)))
     if (formatOf(invocation) === 'json') terminal.stdout.write(`${JSON.stringify(site)}\n`)
     else if (terminal.stdout.isTTY === true) screen.draw(text())
     else terminal.stdout.write(`${text()}---\n`)
   }
+}
+
+/** A site folder supplies the key, so its owner can type a node's hint without that flag. */
+export function asTyped(invocation: Invocation, text: string): string {
+  return isForSite(invocation) ? text.replaceAll(/\s+--operator-key\s+FILE/g, '') : text
 }
 
 function reportingLosses(invocation: Invocation, onLoss?: () => void): ReturnType<typeof optionsOf> {

@@ -1,19 +1,22 @@
 import type { StatusResource } from '../../api/resources.ts'
+import { allIsWell } from '../../core/status/why.ts'
 import { Redraw } from '../../terminal/redraw.ts'
 import { folded } from '../../terminal/table.ts'
 import { clientOf, optionsOf, statusOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Invocation, outputFlag } from '../command.ts'
 import { formatOf, formatterOf, printResource } from '../render.ts'
 import { statusText } from '../resources.ts'
-import { showSite } from './observing.ts'
+import { isForSite } from '../site-access.ts'
+import { asTyped, showSite } from './observing.ts'
 
 export const statusCommands: readonly Command[] = [
   {
     path: ['status'],
     subject: 'agent',
-    summary: "Show this node's state and what it is waiting for",
-    description: `For each thing that the node is waiting for, shows how many it has and needs, which nodes are missing, since when, and
-when it retries. \`-o wide\` also shows the conditions that are met.`,
+    summary: 'Show the state of the site, or of one node',
+    description: `In a site folder, shows whether the applications are ready and the data is backed up, and then every node. With
+--host, or on a node, shows that node and what it is waiting for. \`-o wide\` adds the plan, and a node's id and the
+conditions that are met. JSON and YAML describe the responding node, unless you pass --all.`,
     flags: {
       all: {
         type: 'boolean',
@@ -25,7 +28,8 @@ when it retries. \`-o wide\` also shows the conditions that are met.`,
     },
     examples: ['muster status', 'muster status --all', 'muster status --watch', 'muster status -o json'],
     run: async (invocation) => {
-      if (invocation.flags.isSet('all')) return showSite(invocation)
+      const isText = ['table', 'wide'].includes(formatOf(invocation))
+      if (invocation.flags.isSet('all') || (isText && isAboutSite(invocation))) return showSite(invocation)
       if (invocation.flags.isSet('watch')) return watch(invocation)
       const status = await statusOf(invocation)
       return printResource(invocation.terminal, formatOf(invocation), status, (view) =>
@@ -36,7 +40,7 @@ when it retries. \`-o wide\` also shows the conditions that are met.`,
   {
     path: ['why'],
     subject: 'agent',
-    summary: 'Explain what blocks this node, and what to do about it',
+    summary: 'Explain what is wrong with the site or with one node, and what to do about it',
     flags: { ...outputFlag, ...agentFlags },
     examples: ['muster why'],
     run: why,
@@ -51,12 +55,26 @@ async function why(invocation: Invocation): Promise<void> {
   const [client, format, options] = [await clientOf(invocation), formatOf(invocation), optionsOf(invocation)]
   const line = (text: string): string => `${folded(text, terminal.stdout.columns, 2)}\n`
   const answer = await client.why(options)
-  await printResource(terminal, format, answer, () => answer.items.map(line).join(''))
-  if (format === 'json' || format === 'yaml') return
+  if (format === 'json' || format === 'yaml') return printResource(terminal, format, answer, () => '')
+  const items = isAboutSite(invocation) ? await withOtherNodes(invocation, answer.items) : answer.items
+  for (const item of items) terminal.stdout.write(line(asTyped(invocation, item)))
   const signal = AbortSignal.any([invocation.signal, AbortSignal.timeout(operationsMs)])
   const running = await client.operations({ signal }).catch(() => undefined)
   for (const { title, phase, message } of running?.items ?? [])
     terminal.stdout.write(line(`Under way: ${title} (${message?.replace(/\.$/, '') || phase}).`))
+}
+
+function isAboutSite(invocation: Invocation): boolean {
+  return invocation.host === undefined && isForSite(invocation)
+}
+
+/** Adds what only other nodes report to the lines of the responding one. */
+async function withOtherNodes(invocation: Invocation, own: readonly string[]): Promise<readonly string[]> {
+  const { findingsOf } = await import('../site-text.ts')
+  const site = await (await clientOf(invocation)).site(optionsOf(invocation))
+  const others = findingsOf(site, site.via.nodeId).map(({ message, hint }) => `${message} ${hint}`.trim())
+  if (own[0] !== allIsWell) return [`As ${site.via.name} sees it:`, ...own, ...others]
+  return others.length > 0 ? others : [`Nothing: ${site.summary}.`]
 }
 
 /** Prints every change until the command is interrupted. On a terminal, ages keep counting between changes. */

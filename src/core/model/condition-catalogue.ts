@@ -1575,7 +1575,8 @@ export const conditionCatalogue = {
       {
         status: 'false',
         reasons: ['VolumesStranded', 'VolumesUnreachable'],
-        cause: "A volume's node is no longer in the cluster, or has been dead for `dead_after`.",
+        cause:
+          "A volume's node is no longer in the cluster, or is dead. If only its agent seems dead, this waits for `dead_after`.",
         action: 'Bring the node back, or run `muster volume move CLAIM` to go on from its last backup.',
       },
       {
@@ -1689,13 +1690,13 @@ export const conditionCatalogue = {
   },
   ApplicationsReady: {
     meaning:
-      'Whether the workloads of the running applications are ready. Shown only on the servers of a site with [alerts](../guides/alerts.md); it never affects readiness.',
+      'Whether the workloads of the running applications are ready. Shown only on servers; it never affects readiness.',
     cases: [
       { status: 'true', reasons: ['Ready'], cause: 'All workloads for which a release waits are ready.' },
       {
         status: 'false',
         reasons: ['NotReady'],
-        cause: 'A workload lacks ready pods, or Kubernetes does not tell.',
+        cause: 'A workload lacks ready pods or has them all on dead nodes, or Kubernetes does not tell.',
         action: 'Check its pods with kubectl.',
       },
     ],

@@ -166,7 +166,7 @@ export function waitingLabel(waiting: { readonly for: string }): string {
 
 /** The hint for nodes that are down, if the rollout has just rebooted all of them; otherwise undefined. */
 export function rebootHint(
-  { plan, view, now }: StatusInput,
+  { plan, view, now }: Pick<StatusInput, 'plan' | 'view' | 'now'>,
   down: readonly NodeAssignment[],
 ): string | undefined {
   if (plan === undefined) return undefined

@@ -29,8 +29,7 @@ const blockers: readonly string[] = [
   ...podConditionTypes,
 ]
 
-/** Conditions that guess at their cause. While one of the known causes is false, their advice would mislead. */
-const guesses: readonly string[] = [
+const aboutPaths = [
   'PeersFound',
   'PeersReachable',
   'MembersHeard',
@@ -39,14 +38,20 @@ const guesses: readonly string[] = [
   'EtcdQuorum',
   'EtcdRedundant',
 ]
-const knownCauses: readonly string[] = ['StateWritable', 'AddressUnique']
 
-/** The false conditions of a node, without the hints that another of them disproves. */
+/** Causes, each with the conditions that follow from it. Their hints guess at a cause, and would mislead. */
+const consequences: Readonly<Record<string, readonly string[]>> = {
+  StateWritable: aboutPaths,
+  AddressUnique: aboutPaths,
+  VolumesAvailable: ['ApplicationsReady'],
+}
+
+/** The false conditions of a node, without the hints that another of them makes wrong. */
 export function withoutGuesses<One extends Pick<Condition, 'type' | 'hint'>>(
   failed: readonly One[],
 ): readonly One[] {
-  if (!failed.some(({ type }) => knownCauses.includes(type))) return failed
-  return failed.map((one) => (guesses.includes(one.type) ? { ...one, hint: '' } : one))
+  const explained = new Set(failed.flatMap(({ type }) => consequences[type] ?? []))
+  return failed.map((one) => (explained.has(one.type) ? { ...one, hint: '' } : one))
 }
 
 /** What to check if machines were never heard of. */
@@ -55,6 +60,8 @@ const unknownHint: string =
 
 /** Conditions that follow from others, or block nothing: they come last. */
 const minorConditions: readonly string[] = ['EtcdRedundant', 'HostnameUnique', 'BackedUp']
+
+export const allIsWell = 'Nothing: this node is ready.'
 
 /** The risk of bootstrapping without a declared number of nodes. */
 export const autoCaveat: string =
@@ -84,7 +91,7 @@ export function why(status: NodeStatus, now: Instant): readonly string[] {
   // What a node that has left still sees of the cluster does not concern it.
   if (departure !== undefined)
     lines.unshift(`${lines.length === 0 ? 'Nothing. ' : ''}${departure.message} ${departure.hint}`)
-  if (lines.length === 0) lines.push(status.ready ? 'Nothing: this node is ready.' : 'No known blocker.')
+  if (lines.length === 0) lines.push(status.ready ? allIsWell : 'No known blocker.')
   return status.bootstrap.mode === 'auto' && status.plan === undefined ? [...lines, autoCaveat] : lines
 }
 

@@ -74,6 +74,14 @@ export function isAvailableWithout(absent: readonly string[], set: Workload, all
   )
 }
 
+/** Whether all pods of a workload are on these nodes. Kubernetes calls a dead node's pods ready for most of a minute. */
+export function isOnlyOn(nodes: readonly string[], set: Workload, all: readonly Pod[]): boolean {
+  const own = all.filter((pod) => owns(set, pod))
+  return (
+    set.kind !== 'DaemonSet' && own.length > 0 && own.every((pod) => nodes.includes(pod.spec?.nodeName ?? ''))
+  )
+}
+
 /** A pod on an absent node uses up a DaemonSet's allowance of unavailable pods. So its others are replaced one by one. */
 export function nextToReplace(absent: readonly string[], set: Workload, all: readonly Pod[]): readonly Pod[] {
   const present = set.kind === 'DaemonSet' ? (restOf(absent, set, all) ?? []) : []

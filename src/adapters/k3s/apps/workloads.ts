@@ -10,6 +10,7 @@ import {
   isAvailable,
   isAvailableWithout,
   isFailing,
+  isOnlyOn,
   isOutdated,
   nextToReplace,
   owns,
@@ -78,6 +79,7 @@ export class KubeWorkloads implements Workloads {
     namespace: string,
     parts: readonly string[],
     dropped: readonly string[] = [],
+    off: readonly string[] = [],
   ): Promise<Health> {
     const { workloads, own, all } = await this.#survey(namespace, parts)
     const waiting = workloads.filter((each) => !isAvailable(each))
@@ -87,8 +89,11 @@ export class KubeWorkloads implements Workloads {
     )
     return {
       unready: [
-        ...waiting
-          .filter((each) => !isAvailableWithout(absent, each, all))
+        ...workloads
+          .filter(
+            (each) =>
+              (waiting.includes(each) && !isAvailableWithout(absent, each, all)) || isOnlyOn(off, each, own),
+          )
           .map(({ kind, metadata }) => `${kind} ${metadata.name}`),
         ...services.map(({ name }) => `Service ${name}`),
       ],

@@ -1,15 +1,18 @@
 import type { SiteResource } from '../../../api/site-resources.ts'
 import type { Time } from '../../../system/time.ts'
-import { type Findings, findingsIn } from './findings.ts'
+import { type Findings, findingsIn, isUrgent } from './findings.ts'
 import { isFiring, isWithdrawn } from './log.ts'
 import { PlannedReboots } from './planned-reboots.ts'
-import type { Alert } from './wire.ts'
+import type { Alert, Problem } from './wire.ts'
 
 /** Good time cancels bad time at this rate, so a node that keeps crashing is reported although no outage is long. */
 export const forgiveness: number = 1 / 4
 
 /** An alert that returns within this time flaps. Each time, its end needs four times as long a calm. */
 const flapping = { withinMs: 86_400_000, factor: 4, timesMax: 4 }
+
+/** With the time to notice a dead node and to send, an urgent alert arrives within a minute. */
+const urgentMs = 15_000
 
 /** A process that was stalled has seen nothing meanwhile. */
 const stepMsMax = 30_000
@@ -37,27 +40,34 @@ export class Detector {
     this.#count(findings, stepMs)
     const calm = alerts.filter(
       (alert) =>
-        isFiring(alert) && findings?.isOver(alert, this.#time.wallMs() - alert.startMs - this.#afterMs),
+        isFiring(alert) &&
+        findings?.isOver(alert, this.#time.wallMs() - alert.startMs - this.#delayOf(alert)),
     )
     this.#calmMs = new Map(calm.map(({ id }) => [id, (this.#calmMs.get(id) ?? -stepMs) + stepMs]))
     this.#last = { at: this.#time.now(), findings }
     return findings === undefined ? [] : [...this.#fired(alerts, findings, minority), ...this.#ended(calm)]
   }
 
+  #delayOf(problem: Problem): number {
+    return isUrgent(problem) ? Math.min(urgentMs, this.#afterMs) : this.#afterMs
+  }
+
   #count(findings: Findings | undefined, stepMs: number): void {
     for (const id of new Set([...this.#badMs.keys(), ...(findings?.problems.keys() ?? [])])) {
       const isBad = findings?.problems.has(id) && this.#last.findings?.problems.has(id)
       const badMs = (this.#badMs.get(id) ?? 0) + (isBad ? stepMs : -forgiveness * stepMs)
-      if (badMs > 0) this.#badMs.set(id, Math.min(badMs, this.#afterMs))
+      const problem = findings?.problems.get(id)
+      if (badMs > 0) this.#badMs.set(id, Math.min(badMs, problem ? this.#delayOf(problem) : badMs))
       else this.#badMs.delete(id)
     }
   }
 
   #fired(alerts: readonly Alert[], { problems }: Findings, minority: string): readonly Alert[] {
-    const startMs = Math.max(0, Math.round(this.#time.wallMs() - this.#afterMs))
     return [...problems.values()].flatMap((problem) => {
+      const delayMs = this.#delayOf(problem)
+      const startMs = Math.max(0, Math.round(this.#time.wallMs() - delayMs))
       const before = alerts.find(({ id }) => id === problem.id)
-      if (this.#badMs.get(problem.id) !== this.#afterMs || before?.endMs === null) return []
+      if (this.#badMs.get(problem.id) !== delayMs || before?.endMs === null) return []
       const flaps =
         before && !isWithdrawn(before) && startMs - before.endMs < flapping.withinMs ? before.flaps + 1 : 0
       const { sequence = 0, delivered = 0 } = before ?? {}

@@ -1,8 +1,16 @@
 import type { SiteNode, SiteResource } from '../../../api/site-resources.ts'
 import { isFinal } from '../../../apps/record.ts'
-import type { ConditionType } from '../../../core/model/condition-catalogue.ts'
 import { clipped, listMax } from '../../../api/report-limits.ts'
-import { nodeUnreachable, quorumLost, rolloutStalled, type Rule, rules, stalls } from './rules.ts'
+import {
+  hasNoK3s,
+  nodeUnreachable,
+  quorumLost,
+  rolloutStalled,
+  type Rule,
+  ruleOf,
+  rules,
+  stalls,
+} from '../../../site-view/rules.ts'
 import type { Problem } from './wire.ts'
 
 /** What one look at the site shows. */
@@ -74,16 +82,17 @@ export function isTelling(node: SiteNode): boolean {
   )
 }
 
-function hasNoK3s({ report }: SiteNode): boolean {
-  return (
-    report?.problems.some(({ type, reason }) => type === 'K3sInstalled' && reason === 'SwitchedOff') === true
+/** Whether the alert for a problem is due within seconds. */
+export function isUrgent({ name, reason }: Problem): boolean {
+  return Object.values<Rule | null>(rules).some(
+    (rule) => rule?.name === name && rule.urgent?.includes(reason),
   )
 }
 
 function reportedBy(node: SiteNode): readonly Found[] {
   if (node.knowledge !== 'current') return []
   return (node.report?.problems ?? []).flatMap(({ type, ...words }) => {
-    const rule: Rule | null = Object.hasOwn(rules, type) ? rules[type as ConditionType] : null
+    const rule = ruleOf(type)
     if (rule === null || rule.except?.includes(words.reason) || (type === 'K3sReady' && hasNoK3s(node)))
       return []
     if (rule === quorumLost) return found(rule, { ...words, reason: 'NoQuorum' })

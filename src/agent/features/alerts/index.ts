@@ -3,24 +3,15 @@ import { MusterError } from '../../../errors/index.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import { clippedWord } from '../../../api/report-limits.ts'
-import type { AppHealth } from '../apps/health.ts'
 import { isLockedOut } from '../site/locked-out.ts'
 import type { SiteObserver } from '../site/observer.ts'
 import { nodeNames } from '../site/report.ts'
 
 /** Calls for help, and sends the heartbeat. Without `muster.alerts`, its code is not loaded. */
-export async function alertsFeature(
-  context: Context,
-  observer: SiteObserver,
-  checkApps: () => Promise<readonly AppHealth[]>,
-): Promise<Serving<'alerts'>> {
+export async function alertsFeature(context: Context, observer: SiteObserver): Promise<Serving<'alerts'>> {
   const { alerts: config, stateDirectory } = context.config
   if (config === undefined) return { routes: { 'GET /v1/alerts': refuse, 'POST /v1/alerts/test': refuse } }
-  const [{ Alerter }, { Receivers }, { AppCheck }] = await Promise.all([
-    import('./alerter.ts'),
-    import('./receivers.ts'),
-    import('./app-check.ts'),
-  ])
+  const [{ Alerter }, { Receivers }] = await Promise.all([import('./alerter.ts'), import('./receivers.ts')])
   const siteId = context.keys.networkId.slice(0, 12)
   const alerter = new Alerter({
     ...context,
@@ -32,10 +23,9 @@ export async function alertsFeature(
   })
   await alerter.load()
   observer.serve('alerts', () => alerter.state())
-  const apps = new AppCheck({ ...context, checkApps })
   return {
-    controllers: [apps, alerter, alerter.webhook, alerter.heartbeat],
-    conditions: () => [apps.condition, alerter.condition()],
+    controllers: [alerter, alerter.webhook, alerter.heartbeat],
+    conditions: () => [alerter.condition()],
     routes: {
       'GET /v1/alerts': () => alerter.list(),
       'POST /v1/alerts/test': () => alerter.test(nodeNames(context.glance())(context.self)),

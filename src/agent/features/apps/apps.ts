@@ -12,6 +12,9 @@ import { parseJson } from '../../../core/model/json.ts'
 import type { SiteResponder } from '../../../core/model/site-ports.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { messageOf, usage } from '../../../errors/index.ts'
+import { isWitness } from '../../../core/model/member.ts'
+import { offNodes } from '../../off-nodes.ts'
+import { liveNodes } from '../alerts/peers.ts'
 import type { Audit } from '../../operations/audit.ts'
 import type { Context } from '../../runtime/feature.ts'
 import type { Intake } from '../rollouts/intake.ts'
@@ -22,6 +25,7 @@ import { Coordinator } from './coordinator.ts'
 import { Diffs } from './diffs.ts'
 import { Exchange } from './exchange.ts'
 import { type AppHealth, checkHealth } from './health.ts'
+import { HealthCheck } from './health-check.ts'
 import { Holder } from './holder.ts'
 import { Lease } from './lease.ts'
 import { Library } from './library.ts'
@@ -80,7 +84,15 @@ export async function openApps(context: Context, neighbours: Neighbours): Promis
     diff: (submission) => diffs.ask(submission),
     list: () => coordinator.list(),
   })
+  const items = (): readonly AppItem[] => memory.announcement.items
+  const off = (): readonly string[] =>
+    offNodes(context.view(), () => context.network.peers()).map(({ name }) => name)
+  const health = (): Promise<readonly AppHealth[]> => checkHealth(all, items(), off())
+  const canCheck = (): boolean =>
+    liveNodes(context.glance(), 'control-plane').includes(context.self) && !isWitness(context.view().own)
+  const healthCheck = new HealthCheck({ ...context, canCheck, items, off, check: health })
   context.runtime.start(
+    healthCheck,
     holder,
     coordinator,
     lease,
@@ -99,11 +111,12 @@ export async function openApps(context: Context, neighbours: Neighbours): Promis
   })
   return {
     answer: (request, from) => exchange.answer(request, from),
-    items: () => memory.announcement.items,
-    health: () => checkHealth(all, memory.announcement.items),
+    items,
+    health,
     operations: () => memory.operations,
     conditions: () => [
       applicationsCurrent(memory.announcement.items, holder.report, media.installBlocker),
+      healthCheck.condition,
       media.condition,
     ],
     readChunk: (chunk) => library.readChunk(chunk),

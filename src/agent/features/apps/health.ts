@@ -1,7 +1,7 @@
 import type { AppItem } from '../../../api/app-resources.ts'
+import { uncheckedText, unreadyText } from '../../../api/app-text.ts'
 import type { Health, Workloads } from '../../../apps/ports.ts'
 import { isChanging } from '../../../apps/record.ts'
-import { are, listed } from '../../../core/status/phrases.ts'
 import { within } from '../../../system/time.ts'
 import type { Uses } from '../../runtime/feature.ts'
 import { causeOf } from './faults.ts'
@@ -24,13 +24,13 @@ interface HealthInit extends Uses<'time'> {
 export function checkHealth(
   { workloads, library, time }: HealthInit,
   items: readonly AppItem[],
+  off: readonly string[] = [],
 ): Promise<readonly AppHealth[]> {
   const check = async (name: string, release: string): Promise<AppHealth> => {
     const { namespace, parts } = await library.index(release)
     const awaited = parts.flatMap((part) => (part.skipsWait ? [] : part.name))
-    const { unready, restarts } = await workloads.health(namespace, awaited)
-    const fault =
-      unready.length === 0 ? undefined : `In ${name}, ${listed(unready)} ${are(unready.length)} not ready.`
+    const { unready, restarts } = await workloads.health(namespace, awaited, [], off)
+    const fault = unready.length === 0 ? undefined : unreadyText(name, unready)
     return { name, restarts, fault }
   }
   return Promise.all(
@@ -46,5 +46,5 @@ export function checkHealth(
 }
 
 function unchecked(name: string, cause: string): AppHealth {
-  return { name, restarts: {}, fault: `The pods of ${name} cannot be checked: ${cause}.` }
+  return { name, restarts: {}, fault: uncheckedText(name, cause) }
 }

@@ -16,10 +16,10 @@ import { isWitness, membersById } from '../../../core/model/member.ts'
 import { hasTarget, rolloutOf, shownSystem } from '../../../core/model/rollout.ts'
 import type { NodeView } from '../../../core/node.ts'
 import { multiaddrHost } from '../../../core/overlay/path.ts'
-import { counted } from '../../../core/status/phrases.ts'
 import { targetText } from '../../../core/status/rollout-machine.ts'
 import { rolloutSummary } from '../../../core/status/rollout.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
+import { nodeHealthOf, overallOf } from '../../../site-view/health.ts'
 import { summaryOf } from '../../api/present.ts'
 import { clipped, clippedWord, listMax } from '../../../api/report-limits.ts'
 import { compareNames, nodeNames } from './report.ts'
@@ -66,19 +66,22 @@ export function presentSite(input: SiteInput): SiteResource {
     alive: nodes.filter(({ voter, liveness }) => voter && liveness === 'alive').length,
     need: majorityOf(voters.length),
   }
+  const via = { nodeId: view.self, name: name(view.self) }
+  const volumes = input.status.conditions.find(({ type }) => type === 'VolumesProtected')
   return {
     apiVersion,
     kind: 'Site',
     now: view.now,
     time: new Date(timeMs).toISOString(),
-    via: { nodeId: view.self, name: name(view.self) },
+    via,
     networkId: view.networkId,
     plan: summaryOf(view),
     quorum: quorum ?? null,
-    ...overall(nodes, quorum !== undefined && quorum.alive < quorum.need),
+    ...overallOf({ nodes, quorum: quorum ?? null, via }),
     nodes,
     rollout: rolloutIn(input, name),
     backups: backupsIn(input),
+    ...(volumes && { volumes: { status: volumes.status, message: (input.scrub ?? same)(volumes.message) } }),
     admission: view.door.admission,
     pending: view.door.guests.map(({ nodeId, hostname, fingerprint, since, fault }) => ({
       nodeId,
@@ -159,17 +162,12 @@ function nodeOf({ view, heard, scrub = same }: SiteInput, nodeId: NodeId, name: 
     phase: record?.phase ?? '',
     note: clipped(scrub(record?.note ?? '')),
     generation: record?.plan.generation ?? -1,
-    health: knowledge === 'current' && report !== null ? healthOf(report) : 'unknown',
+    health: knowledge === 'current' && report !== null ? nodeHealthOf(report) : 'unknown',
     knowledge,
     ageMs: heardAt === undefined ? null : Math.max(0, Math.round(view.now - heardAt)),
     report,
   } as const
   return { ...node, summary: summaryText(node) }
-}
-
-function healthOf({ ready, problems }: NodeReport): SiteNode['health'] {
-  if (!ready) return 'waiting'
-  return problems.length === 0 ? 'ready' : 'degraded'
 }
 
 function summaryText({ knowledge, liveness, version, phase, report }: Omit<SiteNode, 'summary'>): string {
@@ -191,25 +189,6 @@ function summaryText({ knowledge, liveness, version, phase, report }: Omit<SiteN
       return first?.message ?? (report?.ready === true ? 'Ready.' : 'Starting.')
     }
   }
-}
-
-function overall(nodes: readonly SiteNode[], lacksQuorum: boolean): Pick<SiteResource, 'health' | 'summary'> {
-  const count = (health: SiteNode['health']): number => nodes.filter((node) => node.health === health).length
-  const [ready, degraded, waiting, unknown] = [
-    count('ready'),
-    count('degraded'),
-    count('waiting'),
-    count('unknown'),
-  ]
-  const summary = [
-    `${ready + degraded} of ${counted(nodes.length, 'node')} ready`,
-    ...(degraded > 0 ? [`${degraded} with problems`] : []),
-    ...(waiting > 0 ? [`${waiting} waiting`] : []),
-    ...(unknown > 0 ? [`${unknown} unknown`] : []),
-    ...(lacksQuorum ? ['no quorum'] : []),
-  ].join(', ')
-  if (lacksQuorum || ready + degraded === 0) return { health: 'waiting', summary }
-  return { health: ready === nodes.length ? 'ready' : 'degraded', summary }
 }
 
 function rolloutIn(

@@ -1,8 +1,12 @@
 import type { VolumeItem } from '../../../api/site-resources.ts'
+import { majorityOf } from '../../../core/model/majority.ts'
+import { membersById } from '../../../core/model/member.ts'
+import type { NodeView } from '../../../core/node.ts'
+import { serversOf } from '../../../core/planner/evidence.ts'
 import { onlyCopyHint } from '../../../core/status/backups.ts'
 import type { ConditionDraft } from '../../../core/status/condition-log.ts'
 import { draft } from '../../../core/status/condition-log.ts'
-import { counted, listed } from '../../../core/status/phrases.ts'
+import { counted, listed, rebootHint } from '../../../core/status/phrases.ts'
 import type { Fault } from './work.ts'
 
 /** What only this node can report comes first. */
@@ -40,7 +44,7 @@ const faults = [
 ] as const
 
 /** Undefined without local volumes. */
-export function volumesAvailable(all: readonly VolumeItem[]): ConditionDraft | undefined {
+export function volumesAvailable(all: readonly VolumeItem[], view?: NodeView): ConditionDraft | undefined {
   const items = all.filter(({ state }) => state !== 'set-aside')
   if (items.length === 0) return undefined
   const found = faults.flatMap((fault) => {
@@ -63,17 +67,41 @@ export function volumesAvailable(all: readonly VolumeItem[]): ConditionDraft | u
     ({ state, protection = 'unsupported' }) =>
       state === first.state && protection !== 'unsupported' && protection !== 'off',
   )
+  const message = found.map(({ text }) => text).join(' ')
+  if (first.state === 'unreachable') {
+    const lost = items.filter(({ state }) => state === 'unreachable')
+    const hint = (view && waitingHint(lost, view)) ?? (saved ? moveHint(saved) : first.hint)
+    return draft('VolumesAvailable', 'false', first.reason, message, hint)
+  }
   const hint =
     saved && first.state !== 'outdated'
       ? `If the data is gone, \`muster volume move ${saved.claim}\` brings it back from its last backup.`
       : first.hint
-  const message = found.map(({ text }) => text).join(' ')
   return draft(
     'VolumesAvailable',
     'false',
     first.reason,
     message,
     `${hint} See \`muster get volumes -o wide\`.`,
+  )
+}
+
+function moveHint({ claim, node }: VolumeItem): string {
+  return `Its pods are down until ${node} is back, which loses nothing. If ${node} stays off, run \`muster volume move ${claim}\`: they then start on another node, from the last backup.`
+}
+
+/** Why no volume should or can be moved now. */
+function waitingHint(lost: readonly VolumeItem[], { chain, membership, now }: NodeView): string | undefined {
+  const assignments = chain.newest?.plan.body.assignments ?? []
+  const members = membersById(membership)
+  const servers = serversOf(assignments)
+  const online = servers.filter(({ nodeId }) => members.get(nodeId)?.liveness === 'alive')
+  const owners = assignments.filter(({ name }) => lost.some(({ node }) => node === name))
+  return (
+    rebootHint({ plan: chain.newest, view: membership, now }, owners) ??
+    (online.length < majorityOf(servers.length)
+      ? 'No volume can move until a majority of the servers is back, or the cluster is recovered.'
+      : undefined)
   )
 }
 

@@ -49,6 +49,7 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
     ...context,
     volumes: kubernetes.volumes,
     cache,
+    dials: () => context.network.peers(),
     backups: () => (isTurnedOn(context) ? (blockerOf(context) ? 'unable' : 'on') : 'off'),
   })
   let loading: Promise<Protection> | undefined
@@ -169,7 +170,7 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
     items,
     conditions: (current) => {
       const all = items(current)
-      return [volumesProtected(all, blockerOf(context)), volumesAvailable(all)]
+      return [volumesProtected(all, blockerOf(context)), volumesAvailable(all, current)]
     },
     readChunk: async (chunk) => loaded?.readChunk(chunk),
     evacuate: (drainMs, mustMove) => {

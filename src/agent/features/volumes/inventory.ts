@@ -2,10 +2,12 @@ import type { VolumeItem } from '../../../api/site-resources.ts'
 import type { DiskFindings, Kubernetes } from '../../../components/kubernetes.ts'
 import { guardChange } from '../../../core/backups/volume-release.ts'
 import { membersById } from '../../../core/model/member.ts'
-import { assignmentOf } from '../../../core/model/plan.ts'
+import { assignmentOf, type NodeAssignment } from '../../../core/model/plan.ts'
 import { type LocalVolume, nowhere } from '../../../core/model/volumes.ts'
 import type { NodeView } from '../../../core/node.ts'
+import type { PeerStatus } from '../../../core/ports.ts'
 import type { JsonCache } from '../../../system/json-cache.ts'
+import { offNodes } from '../../off-nodes.ts'
 import type { Uses } from '../../runtime/feature.ts'
 
 /** A directory is created before its volume and deleted before it, and a worker's list lags behind. */
@@ -14,6 +16,7 @@ const settleMs = 60_000
 interface VolumeInventoryInit extends Uses<'glance' | 'now'> {
   readonly volumes: Kubernetes['volumes']
   readonly cache: JsonCache<readonly LocalVolume[]>
+  readonly dials?: () => readonly PeerStatus[]
   readonly backups: () => Parameters<typeof guardChange>[1]
 }
 
@@ -59,6 +62,7 @@ export class VolumeInventory {
 
   items(view: NodeView): readonly VolumeItem[] {
     const { missing, orphaned } = this.#disk
+    const off = this.#known?.length ? offNodes(view, this.#init.dials ?? (() => [])) : []
     return [
       ...(this.#known ?? []).map(({ name, claim, node, path, createdAt, isReleased }): VolumeItem => ({
         name,
@@ -67,7 +71,7 @@ export class VolumeInventory {
         path,
         createdAt,
         ...(isReleased && { isReleased }),
-        ...(missing.some((one) => one.name === name) ? { state: 'missing' } : stateOfNode(node, view)),
+        ...(missing.some((one) => one.name === name) ? { state: 'missing' } : stateOfNode(node, view, off)),
       })),
       ...orphaned.map((volume): VolumeItem => ({ ...volume, state: 'orphaned' })),
     ]
@@ -115,6 +119,7 @@ export class VolumeInventory {
 function stateOfNode(
   name: string,
   { chain, membership, door, spec, now, startedAt }: NodeView,
+  off: readonly NodeAssignment[],
 ): Pick<VolumeItem, 'state' | 'isNodeOffline'> {
   if (name === '') return { state: 'available' }
   if (name === nowhere) return { state: 'moving' }
@@ -122,5 +127,6 @@ function stateOfNode(
   if (owner === undefined || door.banned.includes(owner.nodeId)) return { state: 'stranded' }
   const { liveness = 'dead', since = startedAt } = membersById(membership).get(owner.nodeId) ?? {}
   if (liveness !== 'dead') return { state: 'available' }
-  return { state: now - since >= spec.timers.deadAfterMs ? 'unreachable' : 'available', isNodeOffline: true }
+  const isGone = off.includes(owner) || now - since >= spec.timers.deadAfterMs
+  return { state: isGone ? 'unreachable' : 'available', isNodeOffline: true }
 }

@@ -1,7 +1,8 @@
-import type { AlertItem } from '../../../api/alert-resources.ts'
-import type { ConditionType, ReasonOf } from '../../../core/model/condition-catalogue.ts'
+import type { AlertItem } from '../api/alert-resources.ts'
+import type { SiteNode } from '../api/site-resources.ts'
+import type { ConditionType, ReasonOf } from '../core/model/condition-catalogue.ts'
 
-/** The alert for a condition that is false. */
+/** How serious a false condition is, for every view of a site, and the alert that it raises. */
 export interface Rule<Reason extends string = string> {
   readonly name: string
   readonly severity: AlertItem['severity']
@@ -11,6 +12,8 @@ export interface Rule<Reason extends string = string> {
   readonly local?: readonly Reason[]
   /** Reasons that need nobody, or that another alert covers. */
   readonly except?: readonly Reason[]
+  /** Reasons that stop an application until the operator acts. Their alert does not wait for `alerts.after`. */
+  readonly urgent?: readonly Reason[]
   /** It also follows from a lost quorum, or from the reboot of another node. */
   readonly isSymptom?: true
 }
@@ -51,6 +54,7 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   VolumesAvailable: {
     ...critical('VolumeUnavailable', 'site'),
     local: ['VolumeDataMissing', 'VolumesOrphaned'],
+    urgent: ['VolumesUnreachable'],
     isSymptom: true,
   },
   K3sDiskSpace: critical('DiskFull', 'node'),
@@ -95,4 +99,16 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   AlertsDelivered: null,
   // The fleet shows such a site as silent, and BackupFailed covers a target that is down.
   StatusPublished: null,
+}
+
+/** Null also for a type that only a later release knows. */
+export function ruleOf(type: string): Rule | null {
+  return Object.hasOwn(rules, type) ? rules[type as ConditionType] : null
+}
+
+/** Whether k3s is turned off on a node, which then never becomes ready. */
+export function hasNoK3s({ report }: Pick<SiteNode, 'report'>): boolean {
+  return (
+    report?.problems.some(({ type, reason }) => type === 'K3sInstalled' && reason === 'SwitchedOff') === true
+  )
 }
