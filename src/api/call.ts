@@ -33,6 +33,8 @@ export interface RemoteSocket {
   readonly path: string
   /** Opens a new connection to it. Throws a `MusterError` if the machine is unreachable. */
   connect(signal?: AbortSignal): Promise<Duplex>
+  /** Called when the agent has fallen silent. The next connection should go to another one, if any will do. */
+  abandon?(): void
 }
 
 /** Where an agent listens: the path of a local unix socket, or a socket on a remote machine. */

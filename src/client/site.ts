@@ -7,12 +7,19 @@ import { reconnecting } from './wait.ts'
 /** An agent sends a line at least every 10 s. A stream that is silent for longer has lost its connection. */
 const silenceMs = 35_000
 
+/** How late a line may be for which the agent has named a time. */
+const latenessMs = 5_000
+
 /** Ids that a stream remembers, to drop what an agent repeats after its restart. More than an agent keeps. */
 const rememberedMax = 50_000
 
 export function watchSite(session: Session): AsyncGenerator<SiteResource> {
   return reconnecting(session, () =>
-    untilSilent(session, (signal) => streamRoute(session.socket, 'GET /v1/site/watch', undefined, signal)),
+    untilSilent(
+      session,
+      (signal) => streamRoute(session.socket, 'GET /v1/site/watch', undefined, signal),
+      ({ nextInMs }) => (nextInMs === undefined ? silenceMs : nextInMs + latenessMs),
+    ),
   )
 }
 
@@ -40,6 +47,7 @@ export async function* watchEvents(session: Session, query: EventQuery): AsyncGe
 async function* untilSilent<Line>(
   { signal, socket }: Session,
   open: (signal: AbortSignal) => AsyncIterable<Line>,
+  patienceMs: (line: Line) => number = () => silenceMs,
 ): AsyncGenerator<Line> {
   const silence = new AbortController()
   let timer = setTimeout(() => silence.abort(), silenceMs)
@@ -47,10 +55,11 @@ async function* untilSilent<Line>(
     for await (const line of open(AbortSignal.any([signal, silence.signal]))) {
       clearTimeout(timer)
       yield line
-      timer = setTimeout(() => silence.abort(), silenceMs)
+      timer = setTimeout(() => silence.abort(), patienceMs(line))
     }
   } finally {
     clearTimeout(timer)
   }
+  if (silence.signal.aborted && typeof socket !== 'string') socket.abandon?.()
   throw new MusterError('ERR_AGENT_UNREACHABLE', { path: typeof socket === 'string' ? socket : socket.path })
 }

@@ -5,6 +5,8 @@ import type { BoardState, Message } from './messages.ts'
 export class Board {
   #state: BoardState = { canSign: false, isAsking: false, lab: null, replay: null }
   readonly #sites: Map<string, SiteEntry>
+  /** When each view arrived. */
+  readonly #viewedAt = new Map<string, number>()
   readonly #listeners = new Set<(message: Message) => void>()
 
   constructor(names: readonly string[]) {
@@ -17,10 +19,7 @@ export class Board {
 
   /** The messages that bring a new listener up to date. */
   get snapshot(): readonly Message[] {
-    return [
-      { kind: 'board', ...this.#state },
-      ...this.sites.map((site) => ({ kind: 'site', ...site }) as const),
-    ]
+    return [{ kind: 'board', ...this.#state }, ...this.sites.map((site) => this.#messageOf(site))]
   }
 
   update(change: Partial<BoardState>): void {
@@ -33,13 +32,19 @@ export class Board {
   updateSite(name: string, change: Partial<Omit<SiteEntry, 'name'>>): void {
     const site = { name, view: null, error: '', ...this.#sites.get(name), ...change }
     this.#sites.set(name, site)
-    this.#send({ kind: 'site', ...site })
+    if (change.view !== undefined) this.#viewedAt.set(name, performance.now())
+    this.#send(this.#messageOf(site))
   }
 
   /** Returns a function that removes the listener. */
   listen(listener: (message: Message) => void): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
+  }
+
+  #messageOf(site: SiteEntry): Message {
+    const now = performance.now()
+    return { kind: 'site', ...site, ageMs: Math.round(now - (this.#viewedAt.get(site.name) ?? now)) }
   }
 
   #send(message: Message): void {

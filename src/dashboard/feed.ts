@@ -12,6 +12,9 @@ const retryMs = { first: 1_000, max: 30_000 }
 /** The list of backups is read again after this time, even if the newest one is the same. */
 const backupsEveryMs = 60_000
 
+/** A stream sends an event once, when the first node reports it. The others add to it for a while. */
+const relistAfterMs = [3_000, 15_000]
+
 /**
  * Keeps one site of a board up to date until the signal aborts. Every failure is shown, and retried.
  * @param onFailure may throw, to end the feed
@@ -87,10 +90,24 @@ async function follow(
         .catch(() => undefined)
     }
   }
+  const relist = async (afterMs: number): Promise<void> => {
+    await sleep(afterMs, undefined, { signal: options.signal, ref: false })
+    const { items, time } = await client.events({ limit: eventsShownMax }, options)
+    const later = facts.events.filter((one) => one.time > time)
+    update({ events: [...items, ...later] })
+  }
+  const relisting = new Set<number>()
   const followEvents = async (): Promise<void> => {
     for await (const { items, gaps } of client.watchEvents({ limit: eventsShownMax }, options)) {
       if (items.some(({ code, message }) => /volume/i.test(code + message))) listVolumes()
-      const events = [...facts.events, ...items].toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
+      for (const afterMs of items.length === 0 ? [] : relistAfterMs.filter((ms) => !relisting.has(ms))) {
+        relisting.add(afterMs)
+        void relist(afterMs)
+          .catch(() => undefined)
+          .finally(() => relisting.delete(afterMs))
+      }
+      const known = facts.events.filter(({ id }) => !items.some((one) => one.id === id))
+      const events = [...known, ...items].toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))
       update({
         events: events.slice(-eventsShownMax),
         gaps: gaps.map(({ message }) => message),

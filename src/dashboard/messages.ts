@@ -5,7 +5,8 @@ import type { SiteEntry, Tone } from '../site-view/view.ts'
 /** One line of `GET /api/stream`. The first is `board`, then comes `site` for each site. */
 export type Message =
   | ({ readonly kind: 'board' } & BoardState)
-  | ({ readonly kind: 'site' } & SiteEntry)
+  /** `ageMs`: how old its view is already. */
+  | ({ readonly kind: 'site'; readonly ageMs: number } & SiteEntry)
   | { readonly kind: 'heartbeat' }
 
 export interface BoardState {

@@ -5,6 +5,7 @@ import { isNodeId } from '../client/input.ts'
 import { printable } from '../client/review.ts'
 import type { RequestOptions, SigningReview } from '../client/types.ts'
 import { addressesIn } from '../core/node/blocked-addresses.ts'
+import { spanText } from '../core/status/phrases.ts'
 import { MusterError, usage } from '../errors/index.ts'
 import type { Board } from './board.ts'
 import type { Action } from './messages.ts'
@@ -102,7 +103,9 @@ export class Signer {
         const who = `${name}: fingerprint ${fingerprint(node.nodeId)}, id ${node.nodeId}`
         if (action.verb === 'remove') {
           await this.#require(action.site, 'remove a dead node', [who])
-          return (await client.remove(node.nodeId, options)).message
+          const { noQuorum, isServer, deadAfterMs } = await client.remove(node.nodeId, options)
+          if (noQuorum !== undefined) return `The removal of ${name} is pending. ${noQuorum.message}`
+          return `${name} will be removed once it has been silent for ${spanText(deadAfterMs)}${isServer ? ', and another server has replaced it' : ''}.`
         }
         const addresses = addressesIn(node.endpoints)
         await this.#require(action.site, 'ban a node permanently', [

@@ -131,5 +131,7 @@ export const hostPresentation: Presentation<HostObservation> = {
 /** Generation and phase of the plan that an agent holds; empty if it has none. */
 export function planText(status: StatusResource | undefined): string {
   const plan = status?.plan
-  return plan === null || plan === undefined ? '' : `${plan.generation} ${plan.phase}`
+  return plan === null || plan === undefined
+    ? ''
+    : `${plan.generation} ${plan.phase === 'active' ? 'active' : 'bootstrapping'}`
 }

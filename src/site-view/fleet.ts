@@ -71,13 +71,16 @@ function problemsOf({ state, status, ...words }: FleetItem): readonly Problem[] 
   if (state === 'healthy') return []
   const { tone, headline: title } = looks[state]
   if (state !== 'degraded' || !status?.problems.length)
-    return [{ tone, title, message: words.message, hint: words.hint, nodeIds: [], progress: null }]
+    return [
+      { tone, title, message: words.message, hint: words.hint, nodeIds: [], aboutIds: [], progress: null },
+    ]
   return status.problems.map(({ name, severity, node, message, hint }) => ({
     tone: severity === 'critical' ? 'bad' : 'warn',
     title: node === '' ? name : `${name} (${node})`,
     message,
     hint,
     nodeIds: status.nodes.some((one) => one.name === node && one.isOnline) ? [node] : [],
+    aboutIds: node === '' ? [] : [node],
     progress: null,
   }))
 }

@@ -190,6 +190,10 @@ export class OperatorClient {
     return opening
   }
 
+  hangUp(id: NodeId): void {
+    this.#sessions.get(id)?.connection.abort(new Error('the node is silent'))
+  }
+
   async openTunnel({ connection }: OperatorSession, target: TunnelTarget): Promise<Duplex> {
     const signal = this.#within(limits.admissionTimeoutMs)
     const stream = await connection.newStream(tunnelProtocol, { signal, maxOutboundStreams: tunnelsMax })

@@ -68,8 +68,9 @@ parts. If they do not become healthy, the site rolls back. Interrupting the comm
   },
   {
     path: ['app', 'status'],
-    summary: 'Show the wanted and the running version of each application',
-    description: 'Exits with 1 if a change has failed, and with 3 while one is under way.',
+    summary: 'Show the versions of each application, and whether it is ready',
+    description: `Exits with 0 only if every application is ready. The exit code is 1 if a change has failed or pods are not ready, and 3
+while a change is under way or no server can check the pods.`,
     positionals: [{ name: 'NAME', optional: true }],
     flags: { ...outputFlag, ...agentFlags },
     subject: 'agent',

@@ -170,6 +170,12 @@ export class RemoteSite {
       .catch(() => site)
   }
 
+  /** Ends the session with a node that has fallen silent, which its pings would do only much later. */
+  hangUp(id: NodeId): void {
+    if (this.#entry?.node === id) this.#entry = undefined
+    this.#client.hangUp(id)
+  }
+
   /** Has this node name the others. Without one, the next `refresh` chooses again. */
   enterAt(session: OperatorSession | undefined): void {
     this.#entry = session

@@ -62,6 +62,8 @@ export class SiteSocket implements RemoteSocket {
   #wantsAny = false
   #hasWarned = false
   #current: SiteLink | undefined
+  /** The node that fell silent last. The others may not know that yet. */
+  #silent: NodeId | undefined
   #chosen: Promise<{ readonly site: RemoteSite; readonly node: NodeId }> | undefined
 
   constructor(init: SiteSocketInit) {
@@ -83,6 +85,13 @@ export class SiteSocket implements RemoteSocket {
       }
     }
     return unlessAborted(this.#chosen === undefined ? open() : open().catch(open), signal)
+  }
+
+  abandon(): void {
+    const hangUp = ({ site, node }: { readonly site: RemoteSite; readonly node: NodeId }): void =>
+      site.hangUp((this.#silent = node))
+    this.#chosen?.then(hangUp).catch(() => undefined)
+    this.#chosen = undefined
   }
 
   /** The servers that this computer reaches without a relay, each with an address that it reaches. */
@@ -226,8 +235,9 @@ export class SiteSocket implements RemoteSocket {
       if (node !== undefined) return { site, node: node.nodeId }
       throw usage(`the site has no node ${name}, only ${site.nodes.map(nameOf).toSorted().join(', ')}`)
     }
-    const isStarting = ({ phase }: MemberItem): number => Number(phase !== 'k3s-ready')
-    const servers = site.nodes.filter(isLiveServer).toSorted((a, b) => isStarting(a) - isStarting(b))
+    const rank = ({ nodeId, phase }: MemberItem): number =>
+      2 * Number(nodeId === this.#silent) + Number(phase !== 'k3s-ready')
+    const servers = site.nodes.filter(isLiveServer).toSorted((a, b) => rank(a) - rank(b))
     const avoided = (this.#init.avoided ?? []).map((each) => site.find(each))
     const workers =
       avoided.length === 0

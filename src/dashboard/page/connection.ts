@@ -27,7 +27,7 @@ export async function follow(onChange: (known: Known) => void): Promise<never> {
         if (message.kind === 'board') update({ link: 'live', board: message })
         if (message.kind !== 'site') return
         const before = known.sites.find(({ name }) => name === message.name)
-        const at = message.error === '' || before === undefined ? performance.now() : before.at
+        const at = performance.now() - message.ageMs
         update({ sites: [...known.sites.filter((site) => site !== before), { ...message, at }] })
       })
       update({ link })

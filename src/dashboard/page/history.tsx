@@ -6,8 +6,10 @@ import { Ago, Card, Empty, matches, Search } from './parts.tsx'
 export function EventList(props: {
   readonly events: readonly EventView[]
   readonly isBrief?: boolean
+  readonly isFiltered?: boolean
 }): VNode {
-  if (props.events.length === 0) return <Empty>No events yet.</Empty>
+  if (props.events.length === 0)
+    return <Empty>{props.isFiltered === true ? 'No event matches.' : 'No events yet.'}</Empty>
   return (
     <ol class={`events ${props.isBrief === true ? 'brief' : ''}`}>
       {props.events.map(({ id, tone, code, message, node, ageMs }) => (
@@ -30,6 +32,7 @@ export function Events({ view }: { readonly view: SiteView }): VNode {
   return (
     <Card title="Events" aside={<Search label="Filter events" value={search} onChange={setSearch} />}>
       <EventList
+        isFiltered={view.events.length > 0}
         events={view.events.filter(({ code, message, node }) => matches(search, code, message, node))}
       />
       {view.gaps.length > 0 && <footer>{view.gaps.join(' ')}</footer>}

@@ -21,7 +21,11 @@ function App(): VNode {
   useEffect(() => {
     void follow(setKnown)
     const tick = (): void => setTick(performance.now())
-    addEventListener('hashchange', tick)
+    addEventListener('popstate', () => select(''))
+    addEventListener('hashchange', () => {
+      scrollTo(0, 0)
+      tick()
+    })
     setInterval(tick, 1_000)
   }, [])
   useEffect(() => {
@@ -40,6 +44,12 @@ function App(): VNode {
   const view = latest !== null && site?.error !== '' ? outdated(latest) : latest
   const lab = link === 'live' ? (board?.lab ?? null) : null
   const node = view?.nodes.find(({ id }) => id === selected)
+  const selectNode = (id: string): void => {
+    // A dialog is a step in the history, so that Back closes it, as on a phone.
+    if (id !== '') history.pushState('dialog', '')
+    else if (history.state === 'dialog') history.back()
+    select(id)
+  }
   const title = [view?.headline, site?.name, 'muster'].filter(Boolean).join(' · ')
   useEffect(() => void (document.title = title), [title])
   const around = {
@@ -47,13 +57,13 @@ function App(): VNode {
     canSign: board?.canSign === true && site?.error === '',
     elapsedMs: site === undefined || board?.replay ? 0 : performance.now() - site.at,
     act: async (action: Action) => setOutcome(await perform(action)),
-    select,
+    select: selectNode,
   }
   const linkTo = (name: string, tab: string): string =>
     `#${new URLSearchParams({ ...(isFleet && { site: name }), tab })}`
   return (
     <Around.Provider value={around}>
-      <TopBar known={known} site={site?.name} />
+      <TopBar known={known} site={site?.name} isOutdated={view?.isOutdated === true} />
       <main>
         {link === 'refused' && (
           <Notice tone="warn" title="This tab needs a new link">
@@ -63,7 +73,8 @@ function App(): VNode {
         )}
         {link === 'lost' && (
           <Notice tone="warn" title="Connection lost">
-            The dashboard command is not responding. Is it still running? Reconnecting…
+            The dashboard command is not responding. If you have started it again, open the new link that it
+            printed. Otherwise, this tab reconnects when it is back.
           </Notice>
         )}
         {link === 'live' && site !== undefined && site.error !== '' && (
@@ -103,13 +114,21 @@ function App(): VNode {
 const linkLooks = {
   connecting: ['unknown', 'Connecting'],
   live: ['good', 'Live'],
+  replay: ['busy', 'Simulation'],
+  outdated: ['warn', 'Outdated'],
   lost: ['warn', 'Reconnecting'],
   refused: ['unknown', 'Signed out'],
 } as const
 
-function TopBar({ known, site }: { readonly known: Known; readonly site: string | undefined }): VNode {
+function TopBar(props: {
+  readonly known: Known
+  readonly site: string | undefined
+  readonly isOutdated: boolean
+}): VNode {
+  const { known, site } = props
   const { link, board, sites } = known
-  const [tone, word] = link === 'live' && board?.replay ? (['busy', 'Simulation'] as const) : linkLooks[link]
+  const state = board?.replay ? 'replay' : props.isOutdated ? 'outdated' : 'live'
+  const [tone, word] = linkLooks[link === 'live' ? state : link]
   return (
     <header class="top">
       <div>

@@ -88,6 +88,8 @@ function Title({ node }: { readonly node: NodeView }): VNode {
   )
 }
 
+const podsOfDeadNode = 'Kubernetes starts them on other nodes, except those that use a volume of this one.'
+
 const pathTones = { direct: 'good', relayed: 'warn', broken: 'bad' } as const
 
 /** Everything about one node, in a dialog at the side. */
@@ -95,7 +97,7 @@ export function NodeDetails({ node, view }: { readonly node: NodeView; readonly 
   const { site, canSign, select } = useContext(Around)
   const dialog = useRef<HTMLDialogElement>(null)
   useLayoutEffect(() => dialog.current?.showModal(), [])
-  const problems = view.problems.filter(({ nodeIds }) => nodeIds.includes(node.id))
+  const problems = view.problems.filter(({ aboutIds }) => aboutIds.includes(node.id))
   const paths = view.nodes.flatMap(({ id, name }) =>
     view.paths
       .filter(({ from, to }) => (from === id && to === node.id) || (from === node.id && to === id))
@@ -124,6 +126,7 @@ export function NodeDetails({ node, view }: { readonly node: NodeView; readonly 
           {(
             [
               ['Activity', node.note],
+              ['Its pods', node.state === 'Unreachable' && node.role !== 'witness' ? podsOfDeadNode : ''],
               ['Last heard', <Ago ms={node.ageMs} />],
               ['Load', node.load === null ? '' : <Meter share={node.load} />],
               ['Memory', node.memory === null ? '' : <Meter share={node.memory} />],

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { PendingMachine, Problem, RolloutView, SiteView } from '../../site-view/view.ts'
-import { namesText } from '../../site-view/view.ts'
+import { agoText, namesText } from '../../site-view/view.ts'
 import type { LabHostView } from '../messages.ts'
 import { EventList } from './history.tsx'
 import { LabHosts } from './lab-hosts.tsx'
@@ -58,14 +58,15 @@ export function Overview(props: {
 }
 
 export function Figures({ view }: { readonly view: SiteView }): VNode {
+  const { elapsedMs } = useContext(Around)
   return (
-    <dl class="figures">
-      {view.figures.map(({ label, value, detail, tone }) => (
+    <dl class={`figures ${view.isOutdated ? 'outdated' : ''}`}>
+      {view.figures.map(({ label, value, detail, tone, ageMs }) => (
         <div key={label} class={tone}>
           <dt>{label}</dt>
           <dd>
-            <b>{value}</b>
-            <span>{detail}</span>
+            <b>{ageMs === undefined ? value : agoText(ageMs + elapsedMs)}</b>
+            <span>{view.isOutdated ? `Known ${agoText(elapsedMs)}` : detail}</span>
           </dd>
         </div>
       ))}

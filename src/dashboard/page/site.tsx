@@ -5,7 +5,7 @@ import { Backups, Events, Plans, Volumes } from './history.tsx'
 import { Nodes } from './nodes.tsx'
 import { OffsiteStatus } from './offsite.tsx'
 import { Overview } from './overview.tsx'
-import { Mark } from './parts.tsx'
+import { Ago, Mark } from './parts.tsx'
 
 const tabs = ['Overview', 'Nodes', 'Events', 'Plans', 'Backups'] as const
 
@@ -26,8 +26,14 @@ export function Site(props: {
         <div>
           <h1 aria-live="polite">{view.headline}</h1>
           <p>
+            {view.applications && `${view.applications} · `}
             {view.cluster === '' ? 'No cluster yet' : `Cluster ${view.cluster}`} · seen from {view.viewpoint}
-            {view.applications && ` · ${view.applications}`}
+            {view.isOutdated && (
+              <>
+                {' '}
+                · last update <Ago ms={0} />
+              </>
+            )}
           </p>
         </div>
       </div>

@@ -11,8 +11,8 @@ import { Scrubber } from './scrub.ts'
 import { supportFiles } from './support.ts'
 import { readUsage } from './usage.ts'
 
-/** Shows a client that its connection works. */
-const heartbeatMs = 10_000
+/** Shows a client that its connection works. A dashboard must notice within seconds that it does not. */
+const heartbeatMs = { site: 2_000, events: 10_000 }
 
 /** The first line waits this long for the other nodes. */
 const firstLineMs = { site: 300, events: 5_000 }
@@ -79,7 +79,7 @@ function streamSite(service: SiteObserver, time: Time, response: ServerResponse)
     })
     if (content === last && !isDue) return undefined
     last = content
-    return site
+    return { ...site, nextInMs: Math.max(heartbeatMs.site, service.intervalMs) }
   })
 }
 
@@ -115,7 +115,7 @@ async function stream(
   for (let sentAt = Number.NEGATIVE_INFINITY; !response.destroyed; await time.sleep(service.intervalMs)) {
     if (response.writableNeedDrain) continue
     void service.refresh(what)
-    const line = next(time.now() - sentAt >= heartbeatMs - service.intervalMs)
+    const line = next(time.now() - sentAt >= heartbeatMs[what] - service.intervalMs)
     if (line === undefined) continue
     sentAt = time.now()
     send(line)
