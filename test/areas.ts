@@ -218,7 +218,7 @@ export const areas: Readonly<Record<string, Area>> = {
       feature('{events,metrics,node-status,site,status}'),
       'src/{dashboard,cli/dashboard,site-view}/**',
     ],
-    parts: ['lab-observing'],
+    parts: ['lab-observing', 'lab-causes'],
   },
   alerts: {
     paths: [feature('{alerts,fleet}'), 'src/{cli,client}/fleet/**', 'src/system/{outbound,proxy}.ts'],

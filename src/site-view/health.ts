@@ -87,7 +87,7 @@ function judgeData(site: SiteResource): Verdict {
       .find(({ type }) => type === wanted)?.message
   const [lost, unsaved] = [reported('VolumesAvailable'), reported('VolumesProtected')]
   if (lost !== undefined) return { tone: 'bad', text: lost }
-  if (backups === null) return { tone: 'unknown', text: 'There is no cluster to back up yet.' }
+  if (backups === null) return { tone: 'unknown', text: 'There is no backup yet.' }
   const text = [unsaved ?? volumes?.message, backups.message].filter(Boolean).join(' ')
   if (unsaved !== undefined || backups.status === 'false') return { tone: 'warn', text }
   return {

@@ -1,3 +1,4 @@
+import { appsText } from '../api/app-text.ts'
 import type { BackupItem } from '../api/resources.ts'
 import type { PlanChange, SiteEvent, SiteResource, SiteRollout, VolumeItem } from '../api/site-resources.ts'
 import { majorityOf } from '../core/model/majority.ts'
@@ -25,7 +26,7 @@ const gapsShownMax = 3
 
 /** The site as both dashboards show it. Pure. It copies named fields only, so a node cannot add anything to a view. */
 export function presentView({ site, events, gaps = [], plans, backups, volumes = [] }: SiteFacts): SiteView {
-  const { tone, headline, applications, nodes, problems, isStale } = judgeSite(site)
+  const { tone, headline, nodes, problems, isStale } = judgeSite(site)
   const nowMs = Date.parse(site.time)
   const age = (timeMs: number): number => Math.max(0, nowMs - timeMs)
   const nameOf = (id: string): string => nodes.find((node) => node.id === id)?.name ?? id.slice(-6)
@@ -35,7 +36,7 @@ export function presentView({ site, events, gaps = [], plans, backups, volumes =
     viewpoint: site.via.name,
     cluster: site.plan?.clusterId.slice(0, 12) ?? '',
     generation: site.plan?.generation ?? -1,
-    ...(applications && { applications: applications.text }),
+    ...(site.applications && { applications: appsText(site.applications) }),
     figures: [nodeFigure(nodes), serverFigure(site), versionFigure(nodes), backupFigure(site, age)],
     nodes,
     paths: pathsOf(site),

@@ -16,7 +16,7 @@ export interface SiteView {
   readonly cluster: string
   /** Generation of the latest plan; -1 if there is none. */
   readonly generation: number
-  /** The versions and the state of its applications, if it has any. */
+  /** The versions of its applications, if it has any. */
   readonly applications?: string
   /** Only in a view from an off-site status. The two ages are as `agoText` writes them. */
   readonly offsite?: { readonly channels: string; readonly backup: string; readonly written: string }
@@ -168,7 +168,7 @@ export function worstFirst<Entry extends SiteEntry>(sites: readonly Entry[]): re
 }
 
 /** The last view of a site that can no longer be reached: nothing in it is known to be true. */
-export function outdated({ applications: _, ...view }: SiteView): SiteView {
+export function outdated(view: SiteView): SiteView {
   return {
     ...view,
     isOutdated: true,

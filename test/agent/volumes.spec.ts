@@ -31,7 +31,15 @@ function newSite() {
   const root = mkdtempSync(join(tmpdir(), 'muster-volumes-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   mkdirSync(join(root, 'h2', path), { recursive: true })
-  const world = { items: [local, nfs], nodes: ['h1', 'h2', 'h3'], banned: [], dead: '', hasApi: true, now: 0 }
+  const world = {
+    items: [local, nfs],
+    nodes: ['h1', 'h2', 'h3'],
+    banned: [],
+    dead: '',
+    hasApi: true,
+    now: 0,
+    dials: [] as object[],
+  }
   let configMap: unknown
   const ask: KubeApi['ask'] = async (as, request) => {
     if (!world.hasApi) return undefined
@@ -58,6 +66,7 @@ function newSite() {
         door: world,
         spec: defaultSpec,
         now: world.now,
+        startedAt: 0,
       } as unknown as NodeView
     }
     const inventory = new VolumeInventory({
@@ -65,6 +74,7 @@ function newSite() {
       cache: new JsonCache(join(root, `${self}.json`)),
       glance: view,
       backups: () => 'on',
+      dials: () => world.dials as never,
       now: () => world.now,
     })
     return () => inventory.reconcile().then(() => inventory.items(view()))
@@ -93,17 +103,22 @@ it.each([
   for (const node of ['h1', 'h3']) expect(await start(node)()).toMatchObject(naming(reason))
 })
 
-it('says in the list that a node is offline, while it may still be rebooting', async () => {
-  const { world, listOn, start } = newSite()
-  const text = async () =>
-    volumesText(
-      { apiVersion: 'muster/v1', kind: 'VolumeList', source: 'cluster', items: await listOn('h1')() },
-      {},
-    )
-  expect(await text()).not.toContain('offline')
+it('names the volume of a dead node and the command at once, unless its machine still runs', async () => {
+  const { world, listOn } = newSite()
   Object.assign(world, { dead: 'h2', now: 30_000 })
-  expect(await text()).toContain('h2 is offline')
-  expect(await start('h1')()).toMatchObject({ status: 'true' })
+  const items = (await listOn('h1')()).map((item) => ({ ...item, protection: 'protected' as const }))
+  expect(volumesAvailable(items)).toMatchObject({
+    ...naming('VolumesUnreachable'),
+    hint: expect.stringMatching(/^[^`]*`muster volume move shop\/db`[^`]*$/),
+  })
+  world.dials = [{ id: 'h2', lastError: '192.0.2.2:4710: connection refused' }]
+  const list = {
+    apiVersion: 'muster/v1',
+    kind: 'VolumeList',
+    source: 'cluster',
+    items: await listOn('h1')(),
+  } as const
+  expect(volumesText(list, {})).toMatch(/ available [^]*The agent of h2 does not answer/)
 })
 
 it('names the volume that a reinstalled machine lacks, until its data is back', async () => {

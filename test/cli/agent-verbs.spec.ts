@@ -54,10 +54,9 @@ describe('the verbs', () => {
     expect(await agent.run('status')).toEqual({
       code: 0,
       stderr: '',
-      stdout: `Node:     h1 (12D3KooWaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaah1h1h1h1), muster 0.1.0
+      stdout: `Node:     h1, muster 0.1.0
 Phase:    membership
 Role:     none yet
-Plan:     none yet
 Nodes:    2 of 2 alive, 1 connected
 
 WAITING FOR   HAVE   MISSING   SINCE   RETRY   WHY
@@ -74,7 +73,7 @@ Run \`muster why\` to see what to do.
   it('status says so when nothing is awaited, and wide shows what holds', async () => {
     agent.answer({ '/v1/status': statusFixture({ waiting: [], assignment, plan, phase: 'k3s' }) })
     const { stdout } = await agent.run('status', '-o', 'wide')
-    expect(stdout).toContain('Not waiting for anything.\n')
+    expect(stdout).toMatch(/^Node: +h1 \(12D3KooW[^]*Not waiting for anything\.\n/)
     expect(stdout).toContain('Role:     control-plane as h1, 10.144.0.1, fd00::1\n')
     expect(stdout).toContain('Plan:     generation 2, active, a799445cdfd8 of cluster 37302f9c33fd\n')
     expect(stdout).toMatch(/^PeersFound +true/m)

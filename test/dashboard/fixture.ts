@@ -189,3 +189,36 @@ export function factsFixture(site: SiteResource): SiteFacts {
     ],
   }
 }
+
+/** The same site with the application `shop`, and with these conditions false on every node. */
+export function withShop(
+  site: SiteResource,
+  ...problems: readonly (readonly [type: string, message: string, hint?: string])[]
+): SiteResource {
+  const running = { release: 'ab', version: '2.4' }
+  const more = problems.map(([type, message, hint = '']) => ({
+    type,
+    reason: 'Broken',
+    message,
+    hint,
+    forMs: 0,
+  }))
+  const notes = ['For the data from before the change to 2.4: muster volume restore shop/db --at 3h']
+  const shop = {
+    name: 'shop',
+    namespace: 'shop',
+    serial: 1,
+    step: 'running',
+    message: '',
+    wanted: running,
+    running,
+  } as const
+  return {
+    ...site,
+    nodes: site.nodes.map(({ report, ...node }) => ({
+      ...node,
+      report: report && { ...report, problems: [...report.problems, ...more] },
+    })),
+    applications: [{ ...shop, previous: null, isRollback: false, channel: '', lacking: [], notes }],
+  }
+}

@@ -6,8 +6,8 @@ import { launchBrowser } from '../support/browser.ts'
 import { timeFactor } from '../support/time-factor.ts'
 
 /** An empty page in a Chromium that ends with the current test. */
-export async function openPage(): Promise<Page> {
-  const browser = await launchBrowser()
+export async function openPage(program?: string): Promise<Page> {
+  const browser = await launchBrowser(program)
   onTestFinished(() => browser.close())
   const page = await browser.newPage({ viewport: { width: 1_360, height: 900 }, reducedMotion: 'reduce' })
   page.setDefaultTimeout(180_000 * timeFactor)

@@ -2,17 +2,17 @@
 // and a power cut in their order although the clocks differ by years.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
-import { faketimeEnvironment, hasFaketime } from '../../simulations/k3s-contract/faketime.ts'
+import { hasFaketime } from '../../simulations/k3s-contract/faketime.ts'
 import type { EventList, SiteEvent } from '../../src/api/site-resources.ts'
 import { MusterClient } from '../../src/client/client.ts'
 import type { Background } from '../../src/lab/background.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { operatorKeyOf } from '../../src/lab/operator.ts'
-import { hostOf } from '../../src/lab/state.ts'
 import { bundle, until } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
+import { pathOn, setOffset, writeFakedNode } from './support/faked-clocks.ts'
 import { isReady } from './support/kubernetes.ts'
 import { oneLab } from './support/scenarios.ts'
 import { checkDashboard } from './observing/dashboard.ts'
@@ -23,26 +23,6 @@ const hosts = ['h1', 'h2', 'h3']
 const yearSeconds = 365 * 86_400
 
 const moreConfig = '#cloud-config\nmuster: {metrics: {listen: ":9471"}}\n'
-
-function pathOn(lab: Lab, host: string, path: string): string {
-  return join(hostOf(lab.state, host).root, path)
-}
-
-function setOffset(lab: Lab, host: string, seconds: number): void {
-  writeFileSync(pathOn(lab, host, 'etc/faketimerc'), `${seconds < 0 ? '' : '+'}${seconds}\n`)
-}
-
-/** A `node` for `node BUNDLE agent --root ROOT`, under libfaketime. Other commands get the real time. */
-function writeFakedNode(): string {
-  const path = join(dirname(bundle), 'observing-node')
-  const variables = Object.entries(faketimeEnvironment).map(([name, value]) => `${name}=${value}`)
-  const environment = `[ "$2" = agent ] && export ${variables.join(' ')} FAKETIME_TIMESTAMP_FILE="$4/etc/faketimerc"`
-  mkdirSync(dirname(path), { recursive: true })
-  writeFileSync(path, `#!/bin/bash\n${environment}\nexec -a "$0" '${process.execPath}' "$@"\n`, {
-    mode: 0o755,
-  })
-  return path
-}
 
 function clientOn(lab: Lab, host: string): MusterClient {
   return new MusterClient({ socket: lab.socket(host), key: operatorKeyOf(lab.state), confirm: () => true })
@@ -113,7 +93,7 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
       name: 'observing',
       nodes: 3,
       expect: 3,
-      program: [writeFakedNode(), bundle],
+      program: [writeFakedNode('observing-node'), bundle],
       startAgents: false,
     })
     const targets = new Map<string, string>()
@@ -142,7 +122,7 @@ describe.skipIf(!hasFaketime || !hasPrometheus)(
           targets.set(name, `${addresses.find((one) => !one.includes(':'))}:9471`)
       }
       expect(await muster(lab, 'h2', 'status', '--all')).toMatch(
-        /^Site: +3 of 3 nodes ready.*as h2 sees it\n[^]*\nh3 +\w+ +control-plane /,
+        /\nSite: +3 of 3 nodes ready.*as h2 sees it\n[^]*\nh3 +\w+ +control-plane /,
       )
 
       const directory = pathOn(lab, 'h1', 'prometheus')

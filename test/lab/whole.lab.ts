@@ -148,6 +148,31 @@ scenario('a power cut of the whole site, just after the pod has started', async 
 })
 
 if (isExhaustive) {
+  scenario(
+    'the machine of the volume dies, and the first command that muster names brings it back',
+    async () => {
+      await muster('volume backup ledger/rows')
+      const host = await ledgerHost()
+      await owner.run(`muster lab kill --power --name ${owner.name} ${host}`)
+      const printed = (words: string): Promise<string> => muster(`${words} 2>&1 || echo "exit $?"`)
+      await expect
+        .poll(() => printed('why'), { timeout: 60_000 * timeFactor, interval: 2_000 })
+        .toContain('ledger/rows on')
+      await expect
+        .poll(() => printed('app status'), { timeout: 30_000 * timeFactor, interval: 2_000 })
+        .toMatch(/ not ready [^]*exit 1$/)
+      const texts = [await printed('status'), await printed('why'), await printed('app status')]
+      process.stdout.write(`${texts.join('\n')}\n`)
+      const firsts = new Set(texts.map((text) => /`muster ([^`]+)`/.exec(text)?.[1]))
+      expect([...firsts]).toEqual(['volume move ledger/rows'])
+      process.stdout.write(`${await printed(`${[...firsts][0]} --yes`)}\n`)
+      await muster(`wait applications --timeout ${300 * timeFactor}`)
+      process.stdout.write(`${await printed('status')}\n`)
+      await owner.run(`muster lab start --name ${owner.name} ${host}`)
+      await whileWriting(owner.lab, async () => undefined)
+    },
+  )
+
   scenario('a configuration through Git', async () => {
     const request = await owner.on(
       'laptop',

@@ -6,7 +6,7 @@ import { findProgram } from './tools.ts'
 export const chromiumPath: string | undefined = findProgram('chromium')
 
 /** Starts a Chromium that makes no requests of its own. */
-export function launchBrowser(): Promise<Browser> {
+export function launchBrowser(program: string = chromiumPath ?? 'chromium'): Promise<Browser> {
   const quiet = [
     '--disable-background-networking',
     '--disable-component-update',
@@ -14,7 +14,7 @@ export function launchBrowser(): Promise<Browser> {
     '--no-first-run',
   ]
   return chromium.launch({
-    executablePath: chromiumPath ?? 'chromium',
+    executablePath: program,
     args: ['--disable-gpu', '--disable-quic', ...quiet],
   })
 }

@@ -26,8 +26,8 @@ export function Site(props: {
         <div>
           <h1 aria-live="polite">{view.headline}</h1>
           <p>
-            {view.applications && `${view.applications} · `}
             {view.cluster === '' ? 'No cluster yet' : `Cluster ${view.cluster}`} · seen from {view.viewpoint}
+            {view.applications && ` · ${view.applications}`}
             {view.isOutdated && (
               <>
                 {' '}

@@ -42,7 +42,15 @@ it('is silent during a slow planned reboot, until the node counts as not back', 
   site.stop('h1')
   expect(await site.minutes(15)).toEqual(['+DiskFull/h3'])
   site.rollout.reason = 'NotBack'
-  expect(await site.minutes(6)).toEqual(['+VolumeUnavailable/VolumesUnreachable +NodeUnreachable/h1'])
+  expect(await site.minutes(6)).toEqual(['+VolumeUnavailable/VolumesUnreachable', '+NodeUnreachable/h1'])
+})
+
+it.each(['h1', 'h2', 'h3'])('reports the volume of a dead %s within a minute', async (node) => {
+  site.problems = Object.fromEntries(
+    ['h1', 'h2', 'h3'].map((one) => [one, ['VolumesAvailable/VolumesUnreachable']]),
+  )
+  site.stop(node)
+  expect(await site.minutes(0.75)).toEqual(['+VolumeUnavailable/VolumesUnreachable'])
 })
 
 it.each([

@@ -65,7 +65,7 @@ it('a silent node is unknown, with the age of its last report, and ready after i
   expect(nodeIn(seen, 2)).toMatchObject({ health: 'unknown', knowledge: 'silent', ageMs: 20_000 })
   expect(nodeIn(seen, 1).report?.paths[0]).toMatchObject({ to: virtualId(2), kind: 'broken' })
   expect(seen).toMatchObject({ health: 'degraded', quorum: { voters: 3, alive: 2, need: 2 } })
-  expect(siteText(seen, {})).toContain(`${site.nameOf(2)}: Unreachable: powered off or cut off`)
+  expect(siteText(seen, {})).toContain(`${site.nameOf(2)} is unreachable.\n  Check that it is powered on`)
   site.cluster.start(2)
   site.run(20_000)
   expect((await site.site(0)).summary).toMatch(/^3 of 3 nodes ready/)
