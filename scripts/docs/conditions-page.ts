@@ -52,7 +52,8 @@ function alertsSection(): readonly string[] {
     line(nodeUnreachable, 'A node of the plan does not respond'),
     ...Object.entries<Rule | null>(rules).flatMap(([type, rule]) => {
       const except = rule?.except ? `, except for ${asCode(rule.except)}` : ''
-      return rule ? line(rule, `[${type}](#${type.toLowerCase()}) is false${except}`) : []
+      const urgent = rule?.urgent ? `; within a minute for ${asCode(rule.urgent)}` : ''
+      return rule ? line(rule, `[${type}](#${type.toLowerCase()}) is false${except}${urgent}`) : []
     }),
     line(rolloutStalled, `[RolledOut](#rolledout) has one of the reasons ${asCode(stalls)}`),
     '',

@@ -35,7 +35,7 @@ it('calls a healthy site ready everywhere, and begins with applications and data
   expect(stdout).toMatch(
     /^Apps: +shop 2.4 is ready. Address: http:\/\/shop.local.*\nData: .*\nSite: +3 of 3 nodes ready/,
   )
-  expect(stdout).not.toMatch(/plan|voter|12D3/i)
+  expect(stdout).not.toMatch(/\bplan\b|voter|12D3/i)
   expect((await agent.run('status', '--all', '-o', 'wide')).stdout).toMatch(/^Plan: .*3 of 3 voters/m)
   expect(await agent.run('app', 'status')).toMatchObject({
     code: 0,

@@ -12,7 +12,7 @@ import { cutPower } from './faults.ts'
 /** The page of a site folder outlives the node that it watches through, and then the whole site. */
 export async function checkFolderDashboard(lab: Lab, laptop: string, command: Background): Promise<void> {
   const browser = join(lab.state.directory, 'chromium')
-  const enter = `nsenter --target ${hostOf(lab.state, laptop).init?.pid} --net`
+  const enter = `nsenter --target ${hostOf(lab.state, laptop).init.pid} --net`
   writeFileSync(browser, `#!/bin/sh\nexec ${enter} ${chromiumPath} "$@"\n`, { mode: 0o755 })
   const page = await openPage(browser)
   await page.goto(/http:\S+/.exec(await command.printed(/http:\S+\n/))![0])
