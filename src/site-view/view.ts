@@ -8,6 +8,8 @@ export interface SiteView {
   readonly tone: Tone
   /** The state of the site in a few words. */
   readonly headline: string
+  /** Nothing in it is known to be true any more. */
+  readonly isOutdated?: true
   /** The node through which the site is seen. Each side of a partition sees another site. */
   readonly viewpoint: string
   /** Short form of the cluster's id; empty before the bootstrap. */
@@ -43,6 +45,8 @@ export interface Figure {
   readonly value: string
   readonly detail: string
   readonly tone: Tone
+  /** Set if the value is this age, which goes on counting. */
+  readonly ageMs?: number
 }
 
 export interface NodeView {
@@ -84,6 +88,8 @@ export interface Problem {
   readonly message: string
   readonly hint: string
   readonly nodeIds: readonly string[]
+  /** The nodes that it is about. */
+  readonly aboutIds: readonly string[]
   readonly progress: { readonly have: number; readonly need: number } | null
 }
 
@@ -165,6 +171,7 @@ export function worstFirst<Entry extends SiteEntry>(sites: readonly Entry[]): re
 export function outdated(view: SiteView): SiteView {
   return {
     ...view,
+    isOutdated: true,
     tone: 'unknown',
     headline: 'State unknown',
     figures: view.figures.map((figure) => ({ ...figure, tone: 'unknown' })),

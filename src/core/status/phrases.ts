@@ -35,7 +35,10 @@ export function lostMajorityHint(input: StatusInput): string {
   const needed = otherNodes(input).filter(
     ({ nodeId, role }) => role === 'control-plane' || voters.includes(nodeId),
   )
-  return runningHint(input, needed) ?? (isIsolated(input) ? cutOffHint : lostHint)
+  return (
+    runningHint(input, needed) ??
+    (isIsolated(input) && (otherNodes(input).length > 1 || !input.linkUp) ? cutOffHint : lostHint)
+  )
 }
 
 /** The hint if one of these nodes is unreachable although its machine runs. Removing it or recovering would do harm. */
@@ -163,7 +166,7 @@ export function waitingLabel(waiting: { readonly for: string }): string {
 
 /** The hint for nodes that are down, if the rollout has just rebooted all of them; otherwise undefined. */
 export function rebootHint(
-  { plan, view, now }: StatusInput,
+  { plan, view, now }: Pick<StatusInput, 'plan' | 'view' | 'now'>,
   down: readonly NodeAssignment[],
 ): string | undefined {
   if (plan === undefined) return undefined

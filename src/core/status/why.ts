@@ -12,6 +12,7 @@ const blockers: readonly string[] = [
   'NoFork',
   'PlanTrusted',
   'AddressFree',
+  'AddressUnique',
   'K3sDiskSpace',
   'ClockAgreed',
   'CertificatesValid',
@@ -24,8 +25,34 @@ const blockers: readonly string[] = [
   'EtcdQuorum',
   'VotersQuorum',
   'EtcdWritable',
+  'VolumesAvailable',
   ...podConditionTypes,
 ]
+
+const aboutPaths = [
+  'PeersFound',
+  'PeersReachable',
+  'MembersHeard',
+  'OverlayReady',
+  'VotersQuorum',
+  'EtcdQuorum',
+  'EtcdRedundant',
+]
+
+/** Causes, each with the conditions that follow from it. Their hints guess at a cause, and would mislead. */
+const consequences: Readonly<Record<string, readonly string[]>> = {
+  StateWritable: aboutPaths,
+  AddressUnique: aboutPaths,
+  VolumesAvailable: ['ApplicationsReady'],
+}
+
+/** The false conditions of a node, without the hints that another of them makes wrong. */
+export function withoutGuesses<One extends Pick<Condition, 'type' | 'hint'>>(
+  failed: readonly One[],
+): readonly One[] {
+  const explained = new Set(failed.flatMap(({ type }) => consequences[type] ?? []))
+  return failed.map((one) => (explained.has(one.type) ? { ...one, hint: '' } : one))
+}
 
 /** What to check if machines were never heard of. */
 const unknownHint: string =
@@ -33,6 +60,8 @@ const unknownHint: string =
 
 /** Conditions that follow from others, or block nothing: they come last. */
 const minorConditions: readonly string[] = ['EtcdRedundant', 'HostnameUnique', 'BackedUp']
+
+export const allIsWell = 'Nothing: this node is ready.'
 
 /** The risk of bootstrapping without a declared number of nodes. */
 export const autoCaveat: string =
@@ -45,7 +74,9 @@ export const autoCaveat: string =
  * @param now the instant at which the status was made
  */
 export function why(status: NodeStatus, now: Instant): readonly string[] {
-  const failed = status.conditions.filter((one) => one.status === 'false' && !isStep(one, status, now))
+  const failed = withoutGuesses(
+    status.conditions.filter((one) => one.status === 'false' && !isStep(one, status, now)),
+  )
   const ofTypes = (types: readonly string[]): readonly Condition[] =>
     types.flatMap((type) => failed.filter((one) => one.type === type))
   const others = failed.filter(({ type }) => !blockers.includes(type) && !minorConditions.includes(type))
@@ -60,7 +91,7 @@ export function why(status: NodeStatus, now: Instant): readonly string[] {
   // What a node that has left still sees of the cluster does not concern it.
   if (departure !== undefined)
     lines.unshift(`${lines.length === 0 ? 'Nothing. ' : ''}${departure.message} ${departure.hint}`)
-  if (lines.length === 0) lines.push(status.ready ? 'Nothing: this node is ready.' : 'No known blocker.')
+  if (lines.length === 0) lines.push(status.ready ? allIsWell : 'No known blocker.')
   return status.bootstrap.mode === 'auto' && status.plan === undefined ? [...lines, autoCaveat] : lines
 }
 
