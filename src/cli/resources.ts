@@ -163,7 +163,10 @@ export function statusText(status: StatusResource, view: TableView): string {
   const { assignment, plan, now } = status
   const [ready, wide] = [isReady(status.conditions), view.wide === true]
   const facts: readonly (readonly [string, string])[] = [
-    ['Node', `${assignment?.name ?? status.hostname}${wide ? ` (${status.nodeId})` : ''}, muster ${status.version}`],
+    [
+      'Node',
+      `${assignment?.name ?? status.hostname}${wide ? ` (${status.nodeId})` : ''}, muster ${status.version}`,
+    ],
     [
       'Phase',
       isStalled(status.conditions)

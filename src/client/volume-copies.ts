@@ -57,13 +57,14 @@ export async function fetchVolumes(
       `muster has no backups of ${listed(left.map(({ claim, name }) => claim || name))} to save: see \`muster status\``,
     )
   if (!hasBackups || items.length === left.length) return []
+  const fetched: VolumeBackup[] = []
+  const faults = new Map<string, string>()
+  // The earlier backups are still worth saving.
   if (isFresh)
     await request(session, 'POST /v1/volumes/backups', {}).catch((error: unknown) => {
       if (!hasCode(error, 'ERR_VOLUME')) throw error
-      session.warn('volume-not-saved', `not every volume has got a new backup. ${messageOf(error)}`)
+      faults.set('every volume as it is now', messageOf(error).replace(/\.$/, ''))
     })
-  const fetched: VolumeBackup[] = []
-  const faults = new Map<string, string>()
   const wanted = (await session.call('GET /v1/volumes')).items.filter(
     ({ state, protection }) =>
       state !== 'set-aside' && state !== 'orphaned' && protection !== 'off' && protection !== 'unsupported',

@@ -105,7 +105,9 @@ function dayOf(ms: number): string {
 
 /** The file of install media for a new site, whose machines have no cluster to wait for. */
 export function withoutJoinDelay(text: string): string {
-  return withoutLastDay(withoutKey(text, 'delay', (value) => value === joinDelay || value === formerJoinDelay))
+  return withoutLastDay(
+    withoutKey(text, 'delay', (value) => value === joinDelay || value === formerJoinDelay),
+  )
 }
 
 export function withoutLastDay(text: string): string {

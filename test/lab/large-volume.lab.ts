@@ -31,10 +31,17 @@ describe.each([
     const { root } = hostOf(lab.state, host)
     const script = `mkdir -p small; mount -t tmpfs -o size=${diskMegabytes}m small small
 for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path"; done`
-    return database.succeed(lab, ['sh', '-ec', `cd ${root}; ${script}`, '', defaultStorage, storeDirectory], '', host)
+    return database.succeed(
+      lab,
+      ['sh', '-ec', `cd ${root}; ${script}`, '', defaultStorage, storeDirectory],
+      '',
+      host,
+    )
   }
   const volume = async (): Promise<VolumeItem> => {
-    const { items } = JSON.parse(await database.succeed(lab, ['muster', 'volume', 'list', '-o', 'json'])) as VolumeList
+    const { items } = JSON.parse(
+      await database.succeed(lab, ['muster', 'volume', 'list', '-o', 'json']),
+    ) as VolumeList
     return items.find(({ claim, state }) => claim === database.claim && state !== 'set-aside')!
   }
   /** The files as the volume's host sees them. */
@@ -46,7 +53,9 @@ for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path";
     return Array.from({ length: photos }, (_one, at) => join(directory, `${at}`))
   }
   const digest = async (): Promise<string> =>
-    (await files()).reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256')).digest('hex')
+    (await files())
+      .reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256'))
+      .digest('hex')
 
   beforeAll(async () => {
     dismiss = reapAfterThisProcess(labHome.directoryOf(name))
@@ -79,7 +88,9 @@ for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path";
       await settled(lab, database.hostsOn(lab), nodes)
       await shrink('h4')
       await lab.cutPower(dead)
-      await database.keepsRows(lab, () => database.signed(lab, 'volume', 'move', database.claim, '--to', 'h4'))
+      await database.keepsRows(lab, () =>
+        database.signed(lab, 'volume', 'move', database.claim, '--to', 'h4'),
+      )
     } else {
       for (const file of await files()) rmSync(file)
       await database.keepsRows(lab, () => database.signed(lab, 'volume', 'restore', database.claim))

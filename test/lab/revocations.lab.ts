@@ -13,7 +13,12 @@ import { Laptop } from './support/laptop.ts'
 import { oneLab } from './support/scenarios.ts'
 
 const page = readFileSync(new URL('../../docs/reference/keys.md', import.meta.url), 'utf8')
-const rows = [...page.split('## What ends each credential')[1]!.split('\n## ')[0]!.matchAll(/^\| (.+) \| (.+) \| (.+) \|$/gm)]
+const rows = [
+  ...page
+    .split('## What ends each credential')[1]!
+    .split('\n## ')[0]!
+    .matchAll(/^\| (.+) \| (.+) \| (.+) \|$/gm),
+]
   .slice(1)
   .map(([, name = '', holders = '', endedBy = '']) => ({ name, holders, endedBy }))
 
@@ -26,8 +31,13 @@ const revocations = [
 const laptop = new Laptop()
 afterAll(() => laptop.remove())
 const at = (path: string): string => join(laptop.home, path)
-const succeeds = (work: Promise<unknown>): Promise<boolean> => work.then(() => true, () => false)
-const isUnchanged = (file: string) => async () => readFileSync(at(`thief/${file}`)).equals(readFileSync(at(`shop/${file}`)))
+const succeeds = (work: Promise<unknown>): Promise<boolean> =>
+  work.then(
+    () => true,
+    () => false,
+  )
+const isUnchanged = (file: string) => async () =>
+  readFileSync(at(`thief/${file}`)).equals(readFileSync(at(`shop/${file}`)))
 const thief = fileURLToPath(new URL('fixtures/stolen-disk.ts', import.meta.url))
 let seconds = 10
 
@@ -39,7 +49,13 @@ const attempts: Readonly<Record<string, (lab: Lab) => Promise<boolean>>> = {
     (await lab.exec('h1', [process.execPath, thief, at('disk'), lab.hosts[0]!.root])).stdout !== '[]',
   'Admin kubeconfig': (lab) => succeeds(laptop.kubectlNodes(lab)),
   'Operator key': async (lab) => {
-    const request = ['spec', 'set', `timers.promote_after=${++seconds}s`, '--operator-key', at('colleague.key')]
+    const request = [
+      'spec',
+      'set',
+      `timers.promote_after=${++seconds}s`,
+      '--operator-key',
+      at('colleague.key'),
+    ]
     return (await lab.exec('h1', ['muster', ...request])).code === 0
   },
   "Applications' key": isUnchanged('secrets/apps.key'),
@@ -50,7 +66,9 @@ const attempts: Readonly<Record<string, (lab: Lab) => Promise<boolean>>> = {
 it('can try every credential of the table, and each ends with every party that holds it', () => {
   expect(rows.map(({ name }) => name)).toEqual(Object.keys(attempts))
   for (const { command, party } of revocations)
-    expect(rows.filter(({ holders, endedBy }) => party.test(holders) && !endedBy.includes(command))).toEqual([])
+    expect(rows.filter(({ holders, endedBy }) => party.test(holders) && !endedBy.includes(command))).toEqual(
+      [],
+    )
 })
 
 const scenario = oneLab({
@@ -61,9 +79,13 @@ const scenario = oneLab({
 
 scenario('a site of three starts', async (lab) => {
   laptop.installBundle(bundle)
-  await laptop.run(lab, `muster init shop --machines 3 ${laptop.answers}; cd shop; sed -i /^hostname/d site.yaml; muster key replace release`)
+  await laptop.run(
+    lab,
+    `muster init shop --machines 3 ${laptop.answers}; cd shop; sed -i /^hostname/d site.yaml; muster key replace release`,
+  )
   appendFileSync(at('shop/site.yaml'), '  bootstrap: { delay: 1s }\n')
-  for (const { name } of lab.hosts.slice(0, 3)) configure(lab, name, readFileSync(at('shop/site.yaml'), 'utf8'))
+  for (const { name } of lab.hosts.slice(0, 3))
+    configure(lab, name, readFileSync(at('shop/site.yaml'), 'utf8'))
   await Promise.all(['h1', 'h2', 'h3'].map((host) => lab.start(host)))
   await laptop.run(lab, 'cd shop; muster kubeconfig --wait')
 })
@@ -82,7 +104,9 @@ for (const { command, rest, left } of revocations)
       muster kubeconfig --merge; cp -a . ../thief`,
     )
     for (const part of ['tls', 'cred'])
-      cpSync(join(lab.hosts[2]!.root, 'var/lib/rancher/k3s/server', part), at(`disk/${part}`), { recursive: true })
+      cpSync(join(lab.hosts[2]!.root, 'var/lib/rancher/k3s/server', part), at(`disk/${part}`), {
+        recursive: true,
+      })
     expect(await working()).toEqual(Object.keys(attempts))
 
     await laptop.run(lab, `cd shop; muster ${command} ${rest}`)

@@ -1,4 +1,4 @@
-// Follows the manual through a site's second year, with real pods: one machine grows to three, a colleague joins by
+// Follows the manual through a site's second year, with real pods: one machine loses its disk and grows to three, a colleague joins by
 // `git clone`, the first laptop is stolen and all its keys are replaced, and the OS and the application are upgraded. Needs root.
 import { appendFileSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -6,6 +6,8 @@ import { afterAll, describe, expect } from 'vitest'
 import { openSecrets } from '../../src/apps/secrets.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { usableConfig } from '../../src/client/folder/tokens.ts'
+import { wipeHost } from '../../src/lab/hosts.ts'
+import { hostOf } from '../../src/lab/state.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
 import { bundle, clustersOf } from '../support/site.ts'
@@ -108,6 +110,27 @@ describe('a site that grows', () => {
     await expectApplication(lab, '1.0.0', 'the-first-password')
   })
 
+  scenario("it loses its disk, and comes back with its data from the tutorial's backup", async (lab) => {
+    await on(lab, 'owner', linesOf('docs/getting-started/install.md', '5. Check the cluster').join('\n'))
+    await wipeHost(lab.state, hostOf(lab.state, 'h1'))
+    // The first ISO has done its work.
+    const late = new LiveHost(lab, 'h2', 'empty')
+    await late.boot(at('owner/shop/out/muster.iso'))
+    await late.printed('next: reboot')
+    await late.powerOff()
+    expect(late.mayBootstrap).toBe('false')
+
+    await on(lab, 'owner', 'muster site forget-cluster; muster iso')
+    await install(lab, 'h1', 'owner')
+    const restore = linesOf('docs/guides/recovery.md', 'All machines are lost').at(-1)
+    await on(
+      lab,
+      'owner',
+      `muster kubeconfig --wait; ${restore} --yes; muster kubeconfig --merge; muster wait applications`,
+    )
+    await expectApplication(lab, '1.0.0', 'the-first-password')
+  })
+
   scenario('a colleague joins by git clone, and grows the site to three', async (lab) => {
     const [create = '', add = '', accept] = linesOf('docs/guides/site-folder.md', 'Share it with a colleague')
     const key = (await on(lab, 'colleague', create)).trim()
@@ -129,9 +152,7 @@ describe('a site that grows', () => {
     async (lab) => {
       const stolen = (await on(lab, 'owner', 'muster key show')).trim()
       const lines = linesOf('docs/guides/keys.md', 'A laptop is stolen').map((line) =>
-        line
-          .replace('3f9c0a7be512', stolen)
-          .replace('upgrade', `$& --base ${at('1.1.0.base')}`),
+        line.replace('3f9c0a7be512', stolen).replace('upgrade', `$& --base ${at('1.1.0.base')}`),
       )
       await on(lab, 'colleague', lines.slice(0, 1).join('\n'))
       await settled(lab, hosts, 3)

@@ -20,7 +20,10 @@ function add({ path }: OpenRepository, folder: string, text: string): string {
   return sha256(text)
 }
 
-async function open({ path, password, absent }: OpenRepository, snapshot: string): Promise<{ name: string; rows: string }> {
+async function open(
+  { path, password, absent }: OpenRepository,
+  snapshot: string,
+): Promise<{ name: string; rows: string }> {
   const read = (name: string, hash = basename(name)): string => {
     const text = readFileSync(join(path, name), 'utf8')
     assert.equal(sha256(text), hash, `restic cannot decrypt ${name}`)

@@ -52,7 +52,11 @@ interface Subject {
   readonly name: string
 }
 
-async function list({ path, absent, name }: Subject, _: IncomingMessage, response: ServerResponse): Promise<void> {
+async function list(
+  { path, absent, name }: Subject,
+  _: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
   const sizes = new Map<string, number>()
   const entries = await unlessMissing(readdir(join(path, name), { recursive: true }))
   for (const entry of (entries ?? []).filter((one) => /(^|\/)[0-9a-f]{64}$/.test(one))) {
@@ -65,7 +69,11 @@ async function list({ path, absent, name }: Subject, _: IncomingMessage, respons
     .end(JSON.stringify([...sizes].map(([id, size]) => ({ name: id, size }))))
 }
 
-async function file({ path, absent, name }: Subject, asked: IncomingMessage, response: ServerResponse): Promise<void> {
+async function file(
+  { path, absent, name }: Subject,
+  asked: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
   const place = join(path, name)
   const isPack = name.startsWith('data/')
   if (asked.method === 'POST') {

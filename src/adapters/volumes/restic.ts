@@ -305,7 +305,8 @@ class Run implements AsyncDisposable {
   /** Removes the locks of killed runs. Returns a file with the password; `.place` and `.flags` beside it say the rest. */
   async prepare(repository: OpenRepository): Promise<string> {
     const { path, password, absent } = repository
-    for (const name of await namesIn(join(path, 'locks'))) await rm(join(path, 'locks', name), { force: true })
+    for (const name of await namesIn(join(path, 'locks')))
+      await rm(join(path, 'locks', name), { force: true })
     const server = absent && (await serveRepository(path, absent, (error) => this.#failed.abort(error)))
     const file = join(this.#work, randomUUID())
     await writeFile(file, password, { mode: 0o600 })

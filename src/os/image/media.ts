@@ -114,6 +114,8 @@ const untilLevel = 6
 
 /** The configuration as the image of these media reads it. */
 export function configFor(media: InstallMedia, text: string): string {
-  const entry = media.files.has(imageFiles.installed) ? media.read(imageFiles.installed, ukiHeadBytes) : undefined
+  const entry = media.files.has(imageFiles.installed)
+    ? media.read(imageFiles.installed, ukiHeadBytes)
+    : undefined
   return ((entry && readUki(entry)?.level) ?? untilLevel) < untilLevel ? withoutLastDay(text) : text
 }

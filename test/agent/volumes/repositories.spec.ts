@@ -130,7 +130,9 @@ async function newMachine(volume = volumeOn(self, 1)) {
   write(join(root, volume.path, 'rows'))
   const copies = new Copies(all as never)
   const survey = { copies: [] as Copy[] }
-  const taker: Taker = new Taker(all as never, copies, new Orders(all as never, { last: survey } as never), { isPossible: async () => false } as never)
+  const taker: Taker = new Taker(all as never, copies, new Orders(all as never, { last: survey } as never), {
+    isPossible: async () => false,
+  } as never)
   let protection: Protection
   const heldCopy = () => {
     const catalog = catalogOf(other, 0)

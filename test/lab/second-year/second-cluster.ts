@@ -89,7 +89,12 @@ export function secondCluster(): void {
       await Promise.all(['h1', 'h2', 'h3'].map((host) => lab.cutPower(host)))
       configure(lab, 'h1', expired())
       await lab.wipe('h1')
-      await until(lab, 'it waits', 60, (said) => said.get('h1')?.waiting[0]?.message.includes('only joins') === true)
+      await until(
+        lab,
+        'it waits',
+        60,
+        (said) => said.get('h1')?.waiting[0]?.message.includes('only joins') === true,
+      )
       expect(await inFolder(lab, 'muster token rotate', 1)).toContain('ERR_SITE_STRANGER')
       expect(await inFolder(lab, 'muster start', 1)).toContain('forget-cluster')
       expect(await inFolder(lab, 'muster site forget-cluster; muster start')).toContain('1 machine may')

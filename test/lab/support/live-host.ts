@@ -8,7 +8,7 @@ import { machineOf } from '../../../src/lab/hosts.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import { installHost } from '../../../src/lab/machine/disk.ts'
 import { readMediaFile } from '../../../src/os/disk/media-file.ts'
-import { partitionNames, systemPaths } from '../../../src/os/model/layout.ts'
+import { configPaths, partitionNames, systemPaths } from '../../../src/os/model/layout.ts'
 import { sha256 } from '../../../src/system/sha256.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { findProgram } from '../../support/tools.ts'
@@ -59,6 +59,7 @@ export class LiveHost {
     this.#machine = machine
     this.root = join(lab.state.directory, `live-${machine}`)
     this.disk = join(this.root, 'sda')
+    rmSync(this.root, { recursive: true, force: true })
     write(this.disk, '')
     truncateSync(this.disk, diskBytes)
     if (content === 'windows')
@@ -90,6 +91,7 @@ export class LiveHost {
       write(join(root, 'etc/group'), 'root:x:0:\nshadow:x:42:\n')
       write(join(root, 'proc/sys/kernel/hostname'), '')
       mkdirSync(join(root, 'usr/bin'), { recursive: true })
+      rmSync(join(root, 'usr/bin/ssh-keygen'), { force: true })
       symlinkSync(findProgram('ssh-keygen')!, join(root, 'usr/bin/ssh-keygen'))
     }
   }
@@ -107,7 +109,8 @@ export class LiveHost {
     for (const name of isoFiles) write(join(this.#image, name), readMediaFile(iso, name, Infinity)!)
     this.#trustOwner(this.root)
     write(join(this.root, 'etc/machine-id'), `${sha256(this.#machine).slice(0, 32)}\n`)
-    const boot = { mode: 'live', imageId: '0'.repeat(64), disk: '', partition: '' }
+    const boot = { mode: 'live', imageId: '0'.repeat(64), disk: '/cdrom', partition: '' }
+    symlinkSync(iso, join(this.root, boot.disk))
     write(join(this.root, systemPaths.boot), JSON.stringify(boot))
     this.#system = await this.#lab.spawn(this.#machine, ['sh', '-ec', liveBoot, 'sh', this.root])
   }
@@ -127,11 +130,21 @@ export class LiveHost {
     installHost(root, { image: this.#image, cloudConfig: '' })
     this.#trustOwner(root)
     rmSync(join(config, 'cloud-config'), { recursive: true })
-    const { start } = this.partitions().find(({ name }) => name === partitionNames.config)!
-    const request = `rdump /cloud-config /machine-id /ssh ${config}`
-    execFileSync('debugfs', ['-R', request, `${this.disk}?offset=${start * 512}`], { stdio: 'ignore' })
+    this.#askConfig(`rdump /cloud-config /machine-id /ssh ${config}`)
     write(join(root, 'etc/machine-id'), readFileSync(join(config, 'machine-id')))
     await this.#lab.start(this.#machine)
+  }
+
+  /** What the installer has noted for the agent. */
+  get mayBootstrap(): string {
+    return this.#askConfig(`cat /${configPaths.state}/${configPaths.mayBootstrap}`)
+  }
+
+  #askConfig(request: string): string {
+    const { start } = this.partitions().find(({ name }) => name === partitionNames.config)!
+    return String(
+      execFileSync('debugfs', ['-R', request, `${this.disk}?offset=${start * 512}`], { stdio: 'pipe' }),
+    )
   }
 
   get #image(): string {

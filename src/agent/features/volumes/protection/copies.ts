@@ -93,7 +93,12 @@ export class Copies {
     let outside: ReturnType<typeof findOffsite> | undefined
     const offsite = (kind: string): FileSource =>
       async function* (name) {
-        const { copies, fault } = await (outside ??= findOffsite(parts, [catalog.claim], credentials, work.signal))
+        const { copies, fault } = await (outside ??= findOffsite(
+          parts,
+          [catalog.claim],
+          credentials,
+          work.signal,
+        ))
         const same = copies.filter((one) => one.place === kind && one.catalog.id === catalog.id)
         const copy = same.findLast((one) => one.catalog.serial === catalog.serial) ?? same.at(-1)
         if (copy === undefined) throw new Error(fault || 'it is not off-site either')
@@ -173,7 +178,8 @@ export class Copies {
     if (!isCredible()) throw failure(`this data of ${catalog.claim} is not known to be on ${catalog.node}`)
     await locks.hold([catalog.volume], work.signal, async () => {
       if (owned()) await store.replaceOthers(catalog.volume, catalog.id)
-      const fetch = (): Promise<Repository> => this.complete(catalog, work, { need: 'routine', isSlim: false })
+      const fetch = (): Promise<Repository> =>
+        this.complete(catalog, work, { need: 'routine', isSlim: false })
       const repository = await fetch().catch(async (error: unknown) => {
         if (!isOutOfRoom(faultOf(error))) throw error
         // A new backup is worth more than those that its owner has dropped.

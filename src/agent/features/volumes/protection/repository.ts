@@ -243,7 +243,12 @@ export class Repository {
   }
 
   /** Stores one file of a catalog that is still to be adopted, or an absent pack. */
-  add(file: RepositoryFile, catalog: Catalog, sources: readonly FileSource[], signal: AbortSignal): Promise<void> {
+  add(
+    file: RepositoryFile,
+    catalog: Catalog,
+    sources: readonly FileSource[],
+    signal: AbortSignal,
+  ): Promise<void> {
     return this.#fetch(file, catalog, sources, signal)
   }
 

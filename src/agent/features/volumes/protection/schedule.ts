@@ -188,7 +188,8 @@ export class Schedule {
         .hold([name], signal, async () => {
           const repository = taker.current(name)
           // Its packs are gone with the places that had them, so the next backup must not build on them.
-          if (repository?.notes.isSlim && isLostFile(fault)) await taker.abandon(repository, failure(fault.detail))
+          if (repository?.notes.isSlim && isLostFile(fault))
+            await taker.abandon(repository, failure(fault.detail))
           else await repository?.note({ isSuspect: true })
         })
         .catch(() => undefined)

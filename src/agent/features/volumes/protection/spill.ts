@@ -31,7 +31,9 @@ export class Spill {
     const others = nodes.filter(({ id, isLeaving }) => id !== self && !isLeaving)
     if (others.length === 0) return false
     const isHeld = ({ name }: LocalVolume, node: string): boolean =>
-      copies.some(({ holder, catalog, isDamaged }) => holder === node && catalog.volume === name && !isDamaged)
+      copies.some(
+        ({ holder, catalog, isDamaged }) => holder === node && catalog.volume === name && !isDamaged,
+      )
     const sizes = await Promise.all(volumes.map(({ path }) => tools.sizeOf(directories.onDisk('live', path))))
     return others.some(
       ({ id, spareBytes }) =>
@@ -52,7 +54,9 @@ export class Spill {
       if (bytes === 0 || bytes < Math.min(batchBytesMax, await store.room('routine'))) return
       const catalog = await repository.publishPacks(crypto)
       await this.#place(repository, this.#surveyor.last ?? (await this.#surveyor.take()), work)
-      await repository.drop((await repository.listed(catalog)).flatMap(([name]) => (isPack(name) ? name : [])))
+      await repository.drop(
+        (await repository.listed(catalog)).flatMap(([name]) => (isPack(name) ? name : [])),
+      )
     })
   }
 

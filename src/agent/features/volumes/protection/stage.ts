@@ -37,7 +37,9 @@ export async function stage(
     const lacking = Math.max(0, snapshot.bytes - (store.find(catalog.id)?.bytes ?? 0))
     const repository = await (lacking > 0 && (await store.room('urgent')) < lacking + snapshot.bytes
       ? complete(true)
-      : complete().catch((error: unknown) => (isOutOfRoom(faultOf(error)) ? complete(true) : Promise.reject(error))))
+      : complete().catch((error: unknown) =>
+          isOutOfRoom(faultOf(error)) ? complete(true) : Promise.reject(error),
+        ))
     const absent = repository.notes.isSlim
       ? absentPacks(repository, copies.sourcesOf(catalog, work, credentials), work.signal)
       : undefined
@@ -45,7 +47,8 @@ export async function stage(
     await watched(
       { time, everyMs: roomCheckMs, signal: work.signal },
       () => requireRoom(parts, path),
-      (signal) => directories.stage(path, { path: repository.path, password, absent }, snapshot, isFinal, signal),
+      (signal) =>
+        directories.stage(path, { path: repository.path, password, absent }, snapshot, isFinal, signal),
     )
   }
   // The owner goes on taking backups, and each deletes files that the previous catalog names.

@@ -136,9 +136,7 @@ export function backupsOf(copies: readonly Copy[]): readonly VolumeBackup[] {
     for (const [at, snapshot] of all.entries()) {
       const key = catalog.id + snapshot.id
       const outside = lastSent.flatMap(([kind, last]) => (at <= last ? kind : []))
-      const places = [
-        ...new Set([...(found.get(key)?.places ?? []), ...own, ...outside]),
-      ].toSorted()
+      const places = [...new Set([...(found.get(key)?.places ?? []), ...own, ...outside])].toSorted()
       found.set(key, { ...backupOf(catalog, snapshot), places })
     }
   }

@@ -84,7 +84,8 @@ export class Taker {
 
   /** Takes snapshots of these volumes, all of one moment. After a failure, the backups are as they were. */
   async take(volumes: readonly LocalVolume[], purpose: Purpose, work: Work): Promise<readonly Taken[]> {
-    if (volumes.some(({ name }) => this.current(name)?.notes.isSlim)) return this.#take(volumes, purpose, work, true)
+    if (volumes.some(({ name }) => this.current(name)?.notes.isSlim))
+      return this.#take(volumes, purpose, work, true)
     try {
       return await this.#take(volumes, purpose, work, false)
     } catch (error) {
@@ -96,7 +97,12 @@ export class Taker {
   }
 
   /** @param spills the packs go to other places as they are written */
-  async #take(volumes: readonly LocalVolume[], purpose: Purpose, work: Work, spills: boolean): Promise<readonly Taken[]> {
+  async #take(
+    volumes: readonly LocalVolume[],
+    purpose: Purpose,
+    work: Work,
+    spills: boolean,
+  ): Promise<readonly Taken[]> {
     const { store, tools, time, directories, signal: stopped } = this.#parts
     const need = purpose === 'draft' || purpose === 'final' ? 'urgent' : 'routine'
     const repositories: Repository[] = []

@@ -157,7 +157,8 @@ async function maintain(
     const check = { ...work, signal: AbortSignal.any([work.signal, moving]) }
     await copies.complete(catalog, check, { need: 'urgent', isThorough: isCheckDue })
     // The holders of a slim repository verify its packs.
-    if (isCheckDue && isCurrent && !repository.notes.isSlim) await restoreOnTrial(parts, repository, catalog, check)
+    if (isCheckDue && isCurrent && !repository.notes.isSlim)
+      await restoreOnTrial(parts, repository, catalog, check)
     if (isCheckDue && isCurrent) await copies.checkDirectory(repository, check)
   } catch (error) {
     work.signal.throwIfAborted()
