@@ -11,6 +11,8 @@ import { settled } from './support/disasters.ts'
 import { configure } from './support/gater.ts'
 import { Laptop } from './support/laptop.ts'
 import { oneLab } from './support/scenarios.ts'
+import { hostsOf } from './support/kubernetes.ts'
+import { hostOf } from '../../src/lab/state.ts'
 
 const page = readFileSync(new URL('../../docs/reference/keys.md', import.meta.url), 'utf8')
 const rows = [
@@ -45,8 +47,11 @@ let seconds = 10
 const attempts: Readonly<Record<string, (lab: Lab) => Promise<boolean>>> = {
   'Node key': async (lab) => (await statuses(lab)).get('h1')!.members.alive === 3,
   'Token and voucher': (lab) => succeeds(laptop.run(lab, 'cd thief; muster get nodes')),
-  "k3s' CAs, passwords and keys": async (lab) =>
-    (await lab.exec('h1', [process.execPath, thief, at('disk'), lab.hosts[0]!.root])).stdout !== '[]',
+  "k3s' CAs, passwords and keys": async (lab) => {
+    const [server = ''] = hostsOf(await statuses(lab), 'control-plane').toSorted()
+    const { stdout } = await lab.exec(server, [process.execPath, thief, at('disk'), hostOf(lab.state, server).root])
+    return (JSON.parse(stdout) as readonly string[]).length > 0
+  },
   'Admin kubeconfig': (lab) => succeeds(laptop.kubectlNodes(lab)),
   'Operator key': async (lab) => {
     const request = [
