@@ -9,7 +9,7 @@ export const exitCodes: Readonly<Record<ExitCode, string>> = {
   0: 'success',
   1: 'failure',
   2: 'usage error',
-  3: 'not ready, or timed out',
+  3: 'pending, not ready, or timed out',
   4: 'invalid configuration',
 }
 

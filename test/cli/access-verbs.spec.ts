@@ -65,7 +65,7 @@ beforeEach(async () => {
       for (const statement of orders())
         if (statement.kind === 'access')
           access = { ...access, ...statement, kind: 'Access', applied: statement.serial }
-        else if (statement.kind === 'admit' && statement.subject === guest.nodeId)
+        else if (statement.kind === 'admit' && statement.subject === idOf('edge7'))
           access = { ...access, guests: [] }
         else if (statement.kind === 'ban')
           access = { ...access, banned: statement.subjects.map((nodeId) => ({ nodeId, name: '' })) }

@@ -17,7 +17,7 @@ const restartHoldMs = 120_000
 
 export interface OwnNodeInit extends Uses<'logger' | 'now'> {
   readonly nodes: KubeNodes
-  readonly agent: Pick<Agent, 'request' | 'view' | 'storeFailure'>
+  readonly agent: Pick<Agent, 'request' | 'view'> & Partial<Pick<Agent, 'storeFailure'>>
   readonly evacuate?: VolumesFeature['evacuate'] | undefined
   readonly board?: OperationBoard | undefined
 }
