@@ -211,6 +211,8 @@ it('overwrites a setting that `spec set` has changed only with --force, and leav
     stderr: expect.stringContaining('muster.control_plane: 5'),
   })
   expect([site.spec.spec, site.orders]).toEqual([set, []])
+  expect(await apply((await site.agent.run('config', 'site')).stdout)).toMatchObject({ code: 0 })
+  expect(site.spec.spec).toEqual(set)
   expect(await apply(text, '--force', '--export', '-')).toMatchObject({ code: 2 })
   expect(await apply(text, '--force')).toMatchObject({ code: 0 })
   expect(site.spec.spec).toEqual({ ...set, controlPlane: 3 })

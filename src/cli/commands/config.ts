@@ -77,16 +77,17 @@ Control it with \`muster rollout status|pause|resume|abort\`. See docs/guides/ch
     subject: 'agent',
     summary: 'Print the configuration file that all nodes share',
     description:
-      'It contains the token and other secrets. Edit it, then roll it out with `muster config apply`.',
+      'It has the current cluster settings, the token and other secrets. Edit it, then roll it out with `muster config apply`.',
     flags: agentFlags,
     examples: ['muster config site > site.yaml'],
     run: async (invocation) => {
       const client = await clientOf(invocation)
       const { site, terminal } = invocation
       const text = await client.siteConfig(optionsOf(invocation))
-      terminal.stdout.write(
-        site === undefined ? text : await (await import('../site-updates.ts')).forFolder(site, text),
-      )
+      const own = site === undefined ? text : await (await import('../site-updates.ts')).forFolder(site, text)
+      const { withSettingsOf } = await import('../../client/rollout/config-settings.ts')
+      const { source, spec } = await client.spec(optionsOf(invocation))
+      terminal.stdout.write(source === 'plan' ? withSettingsOf(spec, own) : own)
     },
   },
   {

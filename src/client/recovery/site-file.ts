@@ -4,7 +4,6 @@ import { newVoucher, renewedTerms } from '../../components/vouchers.ts'
 import { readConfig, withoutJoinDelay, withSettings } from '../../config/index.ts'
 import type { AccessSettings } from '../../core/model/access.ts'
 import { accessOf } from '../../core/model/access.ts'
-import type { ClusterSpec } from '../../core/model/spec.ts'
 import { keysOf, rotated } from '../../core/token/key-schedule.ts'
 import { formatToken } from '../../core/token/text.ts'
 import type { NetworkToken } from '../../core/token/token.ts'
@@ -13,9 +12,8 @@ import { tokenIn, withLaterToken, withValue } from '../../os/site-config/later-t
 import { secretDigest } from '../admission.ts'
 import { openBackup } from '../backups.ts'
 import { readOperatorKey } from '../operator.ts'
-import { fileWithSettings, specInFile } from '../rollout/config-settings.ts'
+import { withSettingsOf } from '../rollout/config-settings.ts'
 import type { Session } from '../session.ts'
-import { specChanges } from '../spec-changes.ts'
 
 /** The site's configuration in a backup file, for new machines. It contains the token. Throws ERR_USAGE. */
 export async function backupConfig(
@@ -36,12 +34,6 @@ export async function backupConfig(
     { access, key, machines, isExposed: backupKey !== undefined },
     session,
   )
-}
-
-/** The nodes' file lacks what `muster spec set` has changed since it was applied. */
-function withSettingsOf(spec: ClusterSpec, text: string): string {
-  const keys = specChanges(specInFile(text) ?? spec, spec).map(({ key }) => key)
-  return keys.reduce((file, key) => fileWithSettings(file, spec, [key]) ?? file, text)
 }
 
 interface NewSite {

@@ -100,6 +100,12 @@ export function fileWithSettings(
   return specChanges(specInFile(changed), spec).some(({ key }) => keys.includes(key)) ? undefined : changed
 }
 
+/** The nodes' file with what `muster spec set` has changed since it was applied. */
+export function withSettingsOf(spec: ClusterSpec, text: string): string {
+  const keys = specChanges(specInFile(text) ?? spec, spec).map(({ key }) => key)
+  return keys.reduce((file, key) => fileWithSettings(file, spec, [key]) ?? file, text)
+}
+
 function refused(detail: string): MusterError {
   return new MusterError('ERR_SITE_SETTINGS', { detail })
 }
