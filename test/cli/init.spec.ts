@@ -161,6 +161,7 @@ it("prints a node's configuration with the folder's newer voucher", async () => 
   const agent = cleanup.adopt(new FakeAgent(), (each) => each.close())
   await agent.listen()
   agent.answer({
+    '/v1/spec': {},
     '/v1/site-config': { text: read(site.path('config')) },
     '/v1/token': { token: (await tokensOf(site))[0] },
   })
