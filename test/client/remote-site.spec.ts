@@ -15,9 +15,21 @@ function siteOf(present: readonly string[], banned: ReadonlySet<string>, pinned?
   const openTunnel = async ({ node }: OperatorSession): Promise<object> => {
     const members = present.map((nodeId) => ({ nodeId, name: nodeId, role: 'worker', endpoints: [] }))
     const conditions = banned.has(node) ? [{ type: 'AccessGranted', status: 'false', reason: 'Banned' }] : []
+    // The node named `removed` has lost its place, so the others do not report to it.
+    const nodes = members.map((one) => ({
+      ...one,
+      knowledge: node === 'removed' && one.nodeId !== node ? 'refused' : 'current',
+    }))
     const [near, far] = duplexPair()
     createServer(({ url }, response) =>
-      response.end(JSON.stringify({ apiVersion, items: url === '/v1/members' ? members : conditions })),
+      response.end(
+        JSON.stringify({
+          apiVersion,
+          nodes,
+          via: { name: node },
+          items: url === '/v1/members' ? members : conditions,
+        }),
+      ),
     ).emit('connection', far)
     return near
   }
@@ -27,6 +39,11 @@ function siteOf(present: readonly string[], banned: ReadonlySet<string>, pinned?
 
 it('passes over a banned node that answers first', async () => {
   expect(await siteOf(['h1', 'h2'], new Set(['h1'])).refresh()).toBe('h2')
+})
+
+it('asks a member for the site if a removed node answers first', async () => {
+  const site = siteOf(['removed', 'h2'], new Set())
+  expect([await site.refresh(), (await site.survey()).via.name]).toEqual(['removed', 'h2'])
 })
 
 it('moves on when its node is banned', async () => {

@@ -25,7 +25,7 @@ muster config validate site.yaml`
 /** The agent of a machine without systemd. */
 const runAgent = `
 muster agent --config site.yaml --services process & agent=$!
-until muster status > status; do sleep 0.5; done
+until muster status -o wide > status; do sleep 0.5; done
 cat status
 kill $agent
 wait $agent`
@@ -130,7 +130,7 @@ systemctl show muster --property=ActiveState
 ${firstSteps}
 install -D -m 600 site.yaml /etc/muster/site.yaml
 systemctl start muster
-muster status
+muster status -o wide
 (umask 077; muster relay key --config site.yaml > /etc/muster/relay.keys)
 systemctl enable --now muster-relay
 until journalctl --unit muster-relay | grep 'relaying for'; do systemctl is-active muster-relay; sleep 1; done
@@ -138,7 +138,7 @@ echo TZ=UTC >> /etc/default/muster
 dpkg --install /shared/muster_*.deb
 ${state}
 cat /etc/default/muster
-muster status
+muster status -o wide
 # A stand-in for keepalived, which needs a cluster.
 printf '[Service]\\nExecStart=sleep 600\\n' > /run/systemd/system/${forSite.unit}.service
 systemctl start ${forSite.unit}

@@ -12,6 +12,25 @@ describe('why', () => {
     expect(why(statusOf(inputOf(running())), 0)).toEqual(['Nothing: this node is ready.'])
   })
 
+  it('says that a machine was heard, if it has proven the token and accepts no connection', () => {
+    const site = new Site(1)
+    const dials = [
+      { id: node(2), via: 'beacon', endpoint: '/ip4/192.0.2.2/tcp/4710', lastError: 'no response' },
+    ] as const
+    const input = inputOf(site, { bootstrap: { mode: 'expect', expect: 2 }, connected: [], dials })
+    const text = why(statusOf(input), 0).join('\n')
+    expect(text).toMatch(/heard, but not answering: 192\.0\.2\.2[^]*client isolation/)
+    expect(text).not.toMatch(/not discovered|muster\.peers/)
+  })
+
+  it('blames the other of two machines, not its own cable', () => {
+    const site = running(2)
+    site.kill(node(2))
+    const text = why(statusOf(inputOf(site, { connected: [] })), 0).join('\n')
+    expect(text).toMatch(/Check that host-\S+ is powered on/)
+    expect(text).not.toMatch(/this machine's cable|check it first/)
+  })
+
   it('explains every false condition, also one that the core does not know, with its hint', () => {
     const ready = statusOf(inputOf(running()))
     for (const type of [...ready.conditions.map((one) => one.type), 'ApiAddress', 'AddedTomorrow']) {
