@@ -81,7 +81,8 @@ export function why(status: NodeStatus, now: Instant): readonly string[] {
     types.flatMap((type) => failed.filter((one) => one.type === type))
   const others = failed.filter(({ type }) => !blockers.includes(type) && !minorConditions.includes(type))
   const shown = new Set<string>()
-  const first = ofTypes(blockers).flatMap((one) => explained(one, shown))
+  const unplugged = failed.filter(({ reason }) => reason === 'NoLink')
+  const first = [...unplugged, ...ofTypes(blockers)].flatMap((one) => explained(one, shown))
   const lines = [
     ...first,
     ...status.waiting.filter(({ message }) => !shown.has(message)).map((wait) => awaited(wait, status, now)),

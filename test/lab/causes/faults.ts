@@ -1,5 +1,7 @@
 import { address4Of } from '../../../src/lab/addresses.ts'
+import { switchOf } from '../../../src/lab/hosts.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
+import { runInside } from '../../../src/lab/namespaces.ts'
 import { hostOf } from '../../../src/lab/state.ts'
 import { pathOn, setOffset } from '../support/faked-clocks.ts'
 
@@ -7,7 +9,7 @@ import { pathOn, setOffset } from '../support/faked-clocks.ts'
 export const causes = {
   // From afar, a machine without power looks like one without a cable, so one sentence names both.
   'power or path': /powered on, then check (the )?cables/,
-  'own cable': /No network link is up/,
+  'own cable': /^PeersFound: No network link is up/,
   'own switch port': /check it first: cable, switch port|Check this machine's cable/,
   agent: /refuses connections|still answers on the overlay|accepts connections, but they stall/,
   firewall: /UDP is being dropped|check the firewalls between|allow UDP port/,
@@ -80,7 +82,8 @@ export const faults: readonly Fault[] = [
     name: "a worker's cable is pulled",
     victim: worker,
     inject: ({ lab }, host) => lab.unplug(host),
-    repair: start,
+    repair: ({ lab }, host) =>
+      runInside(switchOf(lab.state), ['ip', 'link', 'set', `port${hostOf(lab.state, host).index}`, 'up']),
     inFolder: 'power or path',
     onVictim: 'own cable',
     tolerated: ['own switch port'],
