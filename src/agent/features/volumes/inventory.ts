@@ -71,7 +71,9 @@ export class VolumeInventory {
         path,
         createdAt,
         ...(isReleased && { isReleased }),
-        ...(missing.some((one) => one.name === name) ? { state: 'missing' } : stateOfNode(node, view, off)),
+        ...(missing.some((one) => one.name === name)
+          ? { state: 'missing' }
+          : stateOfNode(node, view, isReleased ? [] : off)),
       })),
       ...orphaned.map((volume): VolumeItem => ({ ...volume, state: 'orphaned' })),
     ]
