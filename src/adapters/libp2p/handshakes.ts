@@ -25,12 +25,12 @@ type MakeEncrypter = (components: NoiseComponents) => ConnectionEncrypter
  * takes the first one that it knows. They can change while the host runs: libp2p looks them up for each connection.
  */
 export class Handshakes {
-  readonly #onFailure: HandshakeFailure
+  readonly #onOutcome: HandshakeOutcome
   /** What libp2p gives to each encrypter. */
   #components: NoiseComponents | undefined
 
-  constructor(onFailure: HandshakeFailure) {
-    this.#onFailure = onFailure
+  constructor(onOutcome: HandshakeOutcome) {
+    this.#onOutcome = onOutcome
   }
 
   /** For the configuration of a new host. */
@@ -55,17 +55,17 @@ export class Handshakes {
 
   #encryptersFor(keys: HandshakeKeyring): readonly MakeEncrypter[] {
     const known = keys.map(({ noiseProtocol, noisePrologue }) =>
-      watchedNoise(noiseProtocol, noisePrologue, this.#onFailure),
+      watchedNoise(noiseProtocol, noisePrologue, this.#onOutcome),
     )
     if (keys.some(({ noiseProtocol }) => noiseProtocol === plainNoise)) return known
     // A node with a different token may support only this protocol. Its handshake then fails and both ends can report
     // why; without a common protocol they would just hang up. It is offered last, so no other peer gets that far.
-    return [...known, watchedNoise(plainNoise, randomBytes(32), this.#onFailure)]
+    return [...known, watchedNoise(plainNoise, randomBytes(32), this.#onOutcome)]
   }
 }
 
-/** Called for a handshake that failed although the peer spoke Noise. With a prologue, this means a foreign token. */
-export type HandshakeFailure = (address: string, direction: 'inbound' | 'outbound', error: Error) => void
+/** Called for a handshake that failed although the peer spoke Noise, and without an error for one that succeeded. */
+export type HandshakeOutcome = (address: string, direction: 'inbound' | 'outbound', error?: Error) => void
 
 /**
  * Noise with the prologue of a secret, under a protocol id of its own. Reports failed handshakes, since libp2p itself
@@ -74,10 +74,10 @@ export type HandshakeFailure = (address: string, direction: 'inbound' | 'outboun
 function watchedNoise(
   protocol: string,
   prologueBytes: Uint8Array,
-  onFailure: HandshakeFailure,
+  onOutcome: HandshakeOutcome,
 ): (components: NoiseComponents) => ConnectionEncrypter {
   return (components) =>
-    new WatchedNoise(protocol, noise({ prologueBytes, crypto: noiseCrypto })(components), onFailure)
+    new WatchedNoise(protocol, noise({ prologueBytes, crypto: noiseCrypto })(components), onOutcome)
 }
 
 /** True if the handshake succeeded, but another peer than expected is at the address. */
@@ -89,11 +89,11 @@ class WatchedNoise<Extension> implements ConnectionEncrypter<Extension> {
   readonly [Symbol.toStringTag] = 'muster-noise'
   readonly protocol: string
   readonly #inner: ConnectionEncrypter<Extension>
-  readonly #onFailure: HandshakeFailure
-  constructor(protocol: string, inner: ConnectionEncrypter<Extension>, onFailure: HandshakeFailure) {
+  readonly #onOutcome: HandshakeOutcome
+  constructor(protocol: string, inner: ConnectionEncrypter<Extension>, onOutcome: HandshakeOutcome) {
     this.protocol = protocol
     this.#inner = inner
-    this.#onFailure = onFailure
+    this.#onOutcome = onOutcome
   }
 
   secureInbound<S extends MessageStream>(
@@ -116,15 +116,15 @@ class WatchedNoise<Extension> implements ConnectionEncrypter<Extension> {
     options: SecureConnectionOptions | undefined,
     handshake: Promise<SecuredConnection<Extension>>,
   ): Promise<SecuredConnection<Extension>> {
+    const address = String((connection as { readonly remoteAddr?: unknown }).remoteAddr ?? '')
     try {
-      return await handshake
+      const secured = await handshake
+      this.#onOutcome(address, direction)
+      return secured
     } catch (error) {
       // Our own timeout or shutdown says nothing about the peer, and a reinstalled machine has our token.
       const isConclusive = options?.signal?.aborted !== true && !isUnexpectedPeer(error)
-      if (isConclusive && error instanceof Error) {
-        const address = (connection as { readonly remoteAddr?: unknown }).remoteAddr
-        this.#onFailure(String(address ?? ''), direction, error)
-      }
+      if (isConclusive && error instanceof Error) this.#onOutcome(address, direction, error)
       throw error
     }
   }
@@ -137,6 +137,10 @@ function isUndecryptable(error: Error): boolean {
 /** A peer that hung up during the handshake but is known after this delay has the token. A dial shows if it has lost it. */
 const foreignTokenDelayMs = 5_000
 
+/** An operator's command hangs up on the nodes that it no longer needs. A node with another token does so every time. */
+const hangUpsMin = 3
+const countedHostsMax = 1_024
+
 /**
  * Reports failed handshakes that indicate a different network token. A member that expected another peer at this
  * address hangs up just like an outsider, and after this machine is reinstalled all members do.
@@ -144,15 +148,21 @@ const foreignTokenDelayMs = 5_000
 export function reportForeignTokens(
   book: Pick<PeerBook, 'hasPeerAt'>,
   report: (address: string, detail: string) => void,
-): HandshakeFailure {
+): HandshakeOutcome {
+  const hangUps = new Map<string, number>()
   return (address, direction, error) => {
+    const host = multiaddrHost(address) ?? ''
+    if (error === undefined) return void hangUps.delete(host)
     // Only nodes of this network get through a relay, and a circuit may break at any moment.
     if (isCircuit(address)) return
     const detail = `the ${direction} handshake failed: the peer has a different network token (${describe(error)})`
     // A peer with another token answers, and the answer cannot be decrypted. One that hangs up may be dying.
     if (direction === 'outbound') return isUndecryptable(error) ? report(address, detail) : undefined
     // Peers learn a link-local address from the beacon, which only those with the token can read.
-    if (isLinkLocal(multiaddrHost(address) ?? '')) return
+    if (isLinkLocal(host)) return
+    if (hangUps.size >= countedHostsMax) hangUps.clear()
+    hangUps.set(host, (hangUps.get(host) ?? 0) + 1)
+    if (hangUps.get(host)! < hangUpsMin) return
     setTimeout(() => {
       if (!book.hasPeerAt(address)) report(address, detail)
     }, foreignTokenDelayMs).unref()

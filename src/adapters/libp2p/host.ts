@@ -9,7 +9,7 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { MusterError } from '../../errors/index.ts'
 import { BoundedDatastore } from './bounded-datastore.ts'
-import type { HandshakeFailure } from './handshakes.ts'
+import type { HandshakeOutcome } from './handshakes.ts'
 import { Handshakes } from './handshakes.ts'
 import { hostKey } from './host-key.ts'
 import { linkLocalTcp } from './link-local-tcp.ts'
@@ -21,7 +21,7 @@ const inactivityMs = 3_600_000
 
 /** Callbacks of the running host. */
 export interface HostHooks {
-  readonly onHandshakeFailure: HandshakeFailure
+  readonly onHandshakeOutcome: HandshakeOutcome
   /** True for addresses of the machine's own underlay. */
   readonly announced: (address: Multiaddr) => boolean
   /** False for addresses inside the overlay, and for this host itself. */
@@ -73,7 +73,7 @@ export async function startHost(
   await assertFree(port)
   const announceFilter = (addresses: Multiaddr[]): Multiaddr[] => addresses.filter(hooks.announced)
   const privateKey = hostKey(init.identitySeed)
-  const handshakes = new Handshakes(hooks.onHandshakeFailure)
+  const handshakes = new Handshakes(hooks.onHandshakeOutcome)
   const libp2p = await createLibp2p({
     start: false,
     logger: libp2pLogger(logger),

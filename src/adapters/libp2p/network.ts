@@ -235,7 +235,7 @@ class Libp2pNetwork implements Network, NetworkHooks {
       this.#gater.keys,
       this.#limits,
       {
-        onHandshakeFailure: reportForeignTokens(this.#book, (address, detail) =>
+        onHandshakeOutcome: reportForeignTokens(this.#book, (address, detail) =>
           this.#onRefused(undefined, address, 'ForeignNetwork', detail),
         ),
         announced: (address) => this.#own.isOwn(address),

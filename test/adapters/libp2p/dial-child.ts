@@ -24,7 +24,7 @@ const { libp2p, dialNow } = await startHost(
   [keysOf(secretNamed('one'))],
   defaultLimits,
   {
-    onHandshakeFailure: () => undefined,
+    onHandshakeOutcome: () => undefined,
     announced: () => true,
     usable: () => true,
     mayDial: () => true,

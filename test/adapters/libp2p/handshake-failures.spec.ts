@@ -6,18 +6,27 @@ afterEach(() => void vi.useRealTimers())
 
 const undecryptable = 'Unsupported state or unable to authenticate data'
 
+const [linkLocal, zoned, lan] = [
+  '/ip6/fe80::7/tcp/1',
+  '/ip6zone/eth0/ip6/fe80::7/tcp/1',
+  '/ip4/192.0.2.7/tcp/1',
+]
+const thrice = ['closed', 'closed', 'closed']
+
 it.each([
-  ['inbound', '/ip6/fe80::7/tcp/50000', 'closed', 0],
-  ['inbound', '/ip6zone/eth0/ip6/fe80::7/tcp/50000', 'closed', 0],
-  ['outbound', '/ip6zone/eth0/ip6/fe80::7/tcp/4710', undecryptable, 1],
-  ['outbound', '/ip4/192.0.2.7/tcp/4710', 'closed', 0],
-  ['inbound', '/ip4/192.0.2.7/tcp/50000', 'closed', 1],
+  ['inbound', linkLocal, thrice, 0],
+  ['inbound', zoned, thrice, 0],
+  ['outbound', zoned, [undecryptable], 1],
+  ['outbound', lan, thrice, 0],
+  ['inbound', lan, thrice, 1],
+  ['inbound', lan, ['closed', 'closed', 'success', 'closed'], 0],
 ] as const)(
-  'an %s handshake with %s that fails with "%s" is reported %i times',
-  (direction, address, why, times) => {
+  '%s handshakes with %s that end as %j are reported %i times',
+  (direction, address, ends, times) => {
     vi.useFakeTimers()
     const report = vi.fn<(address: string, detail: string) => void>()
-    reportForeignTokens({ hasPeerAt: () => false }, report)(address, direction, new Error(why))
+    const note = reportForeignTokens({ hasPeerAt: () => false }, report)
+    for (const end of ends) note(address, direction, end === 'success' ? undefined : new Error(end))
     vi.runAllTimers()
     expect(report).toHaveBeenCalledTimes(times)
   },
