@@ -89,8 +89,8 @@ export function siteText(site: SiteResource, view: TableView, address = ''): str
     isStale && !node.self ? { ...node, health: 'unknown' } : node,
   )
   const findings = findingsOf(site).map(
-    ({ message, hint }) =>
-      `\n${folded(message, view.width, 2)}\n${hint && `  ${folded(hint, view.width && view.width - 2, 2)}\n`}`,
+    ({ who, message, hint }) =>
+      `\n${folded(`${who}: ${message}`, view.width, 2)}\n${hint && `  ${folded(hint, view.width && view.width - 2, 2)}\n`}`,
   )
   return `${head.map(line).join('')}\n${formatTable(nodeColumns, nodes, view)}${findings.join('')}`
 }
@@ -99,7 +99,10 @@ export function siteText(site: SiteResource, view: TableView, address = ''): str
  * What needs attention, most urgent first, with the names of the nodes that report it.
  * @param skipped a node whose own findings are shown already
  */
-export function findingsOf(site: SiteResource, skipped = ''): readonly Pick<Problem, 'message' | 'hint'>[] {
+export function findingsOf(
+  site: SiteResource,
+  skipped = '',
+): readonly (Pick<Problem, 'message' | 'hint'> & { readonly who: string })[] {
   const names = new Map(site.nodes.map(({ nodeId, name }) => [nodeId, name]))
   const problems = problemsOf(site, 'message')
   const silent = site.nodes.filter(
@@ -115,11 +118,13 @@ export function findingsOf(site: SiteResource, skipped = ''): readonly Pick<Prob
     ...problems
       .filter((one) => !isSkipped(one))
       .map(({ nodeIds, message, hint }) => ({
-        message: `${listed(nodeIds.map((id) => names.get(id) ?? id).toSorted())}: ${message}`,
+        who: listed(nodeIds.map((id) => names.get(id) ?? id).toSorted()),
+        message,
         hint,
       })),
     ...[...Map.groupBy(silent, ({ summary }) => summary)].map(([summary, all]) => ({
-      message: `${listed(all.map(({ name }) => name))}: ${summary}`,
+      who: listed(all.map(({ name }) => name)),
+      message: summary,
       hint: '',
     })),
   ]

@@ -70,10 +70,12 @@ async function play(roles: Roles, fault: Fault): Promise<void> {
   const allowed = new Set([fault.inFolder, fault.onVictim, ...(fault.tolerated ?? [])])
   const read = async (host: string): Promise<readonly Cause[]> => {
     const text = host === laptop ? await roles.inFolder('why') : await whyOn(lab, host)
-    expect(
-      causesIn(text).filter((cause) => !allowed.has(cause)),
-      `${host} blames what is not at fault:\n${text}`,
-    ).toEqual([])
+    expect
+      .soft(
+        causesIn(text).filter((cause) => !allowed.has(cause)),
+        `${host} blames what is not at fault:\n${text}`,
+      )
+      .toEqual([])
     last.set(host, text)
     return causesIn(text)
   }

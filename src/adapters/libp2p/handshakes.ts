@@ -134,7 +134,7 @@ function isUndecryptable(error: Error): boolean {
   return /unable to authenticate data/.test(error.message)
 }
 
-/** A peer that hung up during the handshake but is known after this delay has the token. A dial shows if it has lost it. */
+/** A peer that hung up during the handshake but has a link after this delay is a member. */
 const foreignTokenDelayMs = 5_000
 
 /** An operator's command hangs up on the nodes that it no longer needs. A node with another token does so every time. */
@@ -146,7 +146,7 @@ const countedHostsMax = 1_024
  * address hangs up just like an outsider, and after this machine is reinstalled all members do.
  */
 export function reportForeignTokens(
-  book: Pick<PeerBook, 'hasPeerAt'>,
+  book: Pick<PeerBook, 'hasLinkWith'>,
   report: (address: string, detail: string) => void,
 ): HandshakeOutcome {
   const hangUps = new Map<string, number>()
@@ -164,7 +164,7 @@ export function reportForeignTokens(
     hangUps.set(host, (hangUps.get(host) ?? 0) + 1)
     if (hangUps.get(host)! < hangUpsMin) return
     setTimeout(() => {
-      if (!book.hasPeerAt(address)) report(address, detail)
+      if (!book.hasLinkWith(address)) report(address, detail)
     }, foreignTokenDelayMs).unref()
   }
 }

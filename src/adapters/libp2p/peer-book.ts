@@ -74,12 +74,14 @@ export class PeerBook {
     return count
   }
 
-  /** Whether a peer that has proven the token has or had this address too, whatever the port. */
-  hasPeerAt(address: string): boolean {
+  /** Whether a member with a link has this address too, whatever the port. */
+  hasLinkWith(address: string): boolean {
     const host = hostIn(address)
     if (host === undefined) return false
-    return [...this.#records.values()].some(({ links, endpoints }) =>
-      [...links.map(({ endpoint }) => endpoint), ...endpoints].some((each) => hostIn(each) === host),
+    return [...this.#records.values()].some(
+      ({ links, endpoints }) =>
+        links.length > 0 &&
+        [...links.map(({ endpoint }) => endpoint), ...endpoints].some((each) => hostIn(each) === host),
     )
   }
 

@@ -72,7 +72,9 @@ function isAboutSite(invocation: Invocation): boolean {
 async function withOtherNodes(invocation: Invocation, own: readonly string[]): Promise<readonly string[]> {
   const { findingsOf } = await import('../site-text.ts')
   const site = await (await clientOf(invocation)).site(optionsOf(invocation))
-  const others = findingsOf(site, site.via.nodeId).map(({ message, hint }) => `${message} ${hint}`.trim())
+  const others = findingsOf(site, site.via.nodeId)
+    .filter(({ message }) => !own.some((line) => line.includes(message)))
+    .map(({ who, message, hint }) => `${who}: ${message} ${hint}`.trim())
   if (own[0] !== allIsWell) return [`As ${site.via.name} sees it:`, ...own, ...others]
   return others.length > 0 ? others : [`Nothing: ${site.summary}.`]
 }

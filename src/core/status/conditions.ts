@@ -221,12 +221,17 @@ function refusedPeers({ refused, view, gater, connected }: StatusInput): StatusI
       liveness === 'alive' || liveness === 'suspect' ? record.endpoints.map(hostOf) : [],
     ),
   )
+  // An overloaded member hangs up too. If its machine has another token now, a dial shows that.
+  const isMembers = ({ address, detail }: StatusInput['refused'][number]): boolean =>
+    here.has(hostOf(address)) ||
+    (detail.includes('inbound') &&
+      view.members.some(({ record }) => record.endpoints.map(hostOf).includes(hostOf(address))))
   // A second connection with a rotated secret may be refused while the first one stays up.
   const isAdmitted = (peer: string, code: string): boolean =>
     code === 'NotAdmitted' && connected.includes(peer)
   return refused.filter((one) =>
     one.peer === undefined
-      ? one.code !== 'ForeignNetwork' || !here.has(hostOf(one.address))
+      ? one.code !== 'ForeignNetwork' || !isMembers(one)
       : !isAboutSelf(one) && !gater.banned.includes(one.peer) && !isAdmitted(one.peer, one.code),
   )
 }

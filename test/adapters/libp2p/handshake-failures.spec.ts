@@ -25,7 +25,7 @@ it.each([
   (direction, address, ends, times) => {
     vi.useFakeTimers()
     const report = vi.fn<(address: string, detail: string) => void>()
-    const note = reportForeignTokens({ hasPeerAt: () => false }, report)
+    const note = reportForeignTokens({ hasLinkWith: () => false }, report)
     for (const end of ends) note(address, direction, end === 'success' ? undefined : new Error(end))
     vi.runAllTimers()
     expect(report).toHaveBeenCalledTimes(times)

@@ -106,6 +106,8 @@ export const faults: readonly Fault[] = [
     repair: ({ lab, servers }, host) => renumber(lab, host, servers[2], host),
     inFolder: 'shared address',
     onVictim: 'shared address',
+    // Until the worker's new address has reached it.
+    tolerated: ['power or path'],
   },
   {
     name: "a server's disk turns read-only",
