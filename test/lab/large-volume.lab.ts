@@ -14,7 +14,7 @@ import { settled } from './support/disasters.ts'
 import { inOrder } from './support/scenarios.ts'
 import { createVolumeSite } from './support/volumes.ts'
 
-const [diskMegabytes, photos, photoBytes] = [600, 18, 20 * 2 ** 20]
+const [diskMegabytes, photos, photoBytes] = [400, 12, 20 * 2 ** 20]
 
 describe.each([
   ['other nodes', 3],
@@ -29,8 +29,8 @@ describe.each([
   /** Gives a host one small disk for its volumes and their backups. */
   const shrink = (host: string): Promise<string> => {
     const { root } = hostOf(lab.state, host)
-    const script = `mkdir -p small; mount -t tmpfs -o size=${diskMegabytes}m small small
-for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path"; done`
+    const script = `mkdir -p small share; mount -t tmpfs -o size=${diskMegabytes}m small small
+for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path"; mount --bind "small$path" "$path"; done`
     return database.succeed(
       lab,
       ['sh', '-ec', `cd ${root}; ${script}`, '', defaultStorage, storeDirectory],
@@ -60,7 +60,6 @@ for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path";
   beforeAll(async () => {
     dismiss = reapAfterThisProcess(labHome.directoryOf(name))
     lab = await createVolumeSite(name, nodes, realK3s, '  backup: {directory: /share}\n')
-    for (const host of lab.hosts) mkdirSync(join(host.root, 'share'))
   })
   afterAll(async () => {
     await lab?.down()
