@@ -4,6 +4,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -83,6 +84,47 @@ it('restores owners, attributes, holes and links, and then only what has changed
   await checkCopy()
 })
 
+it('works with its packs elsewhere, and reads them only to restore', async () => {
+  const [whole, directory] = [{ ...repository, path: join(top, 'slim') }, mkdtempSync(join(top, 'large-'))]
+  const away = new Map<string, Buffer>()
+  let isReadable = false
+  const absent = {
+    list: async () => new Map([...away].map(([name, { length }]) => [name, length])),
+    forget: (name: string) => void away.delete(name),
+    async bring(name: string) {
+      assert.ok(isReadable, 'the bucket is write-only')
+      writeFileSync(join(whole.path, name), away.get(name)!)
+    },
+    async makeRoom() {
+      for (const name of globSync('data/*/*', { cwd: whole.path })) {
+        away.set(name, readFileSync(join(whole.path, name)))
+        rmSync(join(whole.path, name))
+      }
+    },
+  }
+  const slim = { ...whole, absent }
+  const save = async (to: typeof whole, parent?: string): Promise<string> => {
+    sh('head -c 100000 /dev/urandom >changing', directory)
+    return ((await restic.snapshot([{ repository: to, directory, parent }], { signal })) as { id: string }[])[0]!.id
+  }
+  sh('mkdir old; head -c 100000 /dev/urandom >old/photo', directory)
+  await restic.create(whole, signal)
+  const first = await save(whole)
+  await restic.keepListings(slim, signal)
+  await absent.makeRoom()
+  const second = await save(slim, first)
+  const snapshot = await save(slim, second)
+  rmSync(join(whole.path, 'snapshots', second))
+  const packs = away.size
+  await restic.prune(slim, 0, signal)
+  expect(away.size).toBeLessThan(packs)
+  await expect(restic.restore(slim, { snapshot, target }, signal)).rejects.toThrow('write-only')
+  isReadable = true
+  await restic.restore(slim, { snapshot, target }, signal)
+  expect(contentOf(join(target, basename(directory)))).toBe(contentOf(directory))
+  expect(await restic.check(slim, signal)).toBeUndefined()
+})
+
 /** A machine with cgroup v1 usually has the tree of v2 as well, whose freezer needs no controller. */
 const freezers = [
   ...readFileSync('/proc/mounts', 'utf8').matchAll(/^\S+ (\S+) (?:(cgroup2) |cgroup \S*\bfreezer\b)/gm),
@@ -138,7 +180,7 @@ it.each(freezers)('thaws at the limit, after an abort or a killed agent: %s', as
   expect(isFrozen()).toBe(false)
 
   const code = `import { runProgram as run } from './src/adapters/exec.ts'; import { Restic } from './src/adapters/volumes/restic.ts'
-    await new Restic({ ...${JSON.stringify(init)}, run }).snapshot(...${JSON.stringify([[job], { pause: pause(5) }])})`
+    await new Restic({ ...${JSON.stringify(init)}, run }).snapshot([${JSON.stringify(job)}], { pause: ${JSON.stringify(pause(5))}, signal: new AbortController().signal })`
   const agent = spawn(process.execPath, ['--input-type=module', '-e', code])
   await untilFrozen(true).finally(() => agent.kill('SIGKILL'))
   await untilFrozen(false)
