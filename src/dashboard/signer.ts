@@ -120,7 +120,13 @@ export class Signer {
             onEvent: (event) => (event.type === 'banned' ? onEvent : options.onEvent)?.(event),
           }),
         )
-        return `${name} is banned. ${result.applied ? 'The token is rotated, so make new install media.' : 'The rotation of the token is pending.'}`
+        if (!result.applied) return `The ban of ${name} is pending. Run \`muster node ban\` to complete it.`
+        const done = `${name} is banned. The token is rotated, so make new install media.`
+        if (node.role === '') return done
+        return client.replaceExposedKeys(options).then(
+          (isReplaced) => (isReplaced ? `${done} Kubernetes has new keys.` : done),
+          () => `${done} Its keys may still open Kubernetes: run \`muster rekey\`.`,
+        )
       }
     }
   }

@@ -153,7 +153,7 @@ it.each(['open', 'voucher', 'approve'] as const)(
   'a ban ends the token where admission is %s',
   async (admission) => {
     access = { ...access, admission }
-    const { code, stdout, stderr } = await sign('node', 'ban', 'h2', idOf('h3'))
+    const { code, stdout, stderr } = await sign('node', 'ban', 'h2', idOf('h3'), '--keep-keys')
     expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining(': banned\n') })
     expect(orders()).toMatchObject([
       { kind: 'ban', subjects: [idOf('h2'), idOf('h3')].toSorted() },
@@ -287,8 +287,9 @@ describe('one command after another', () => {
     async (tokenKey, kinds) => {
       const banned = [{ nodeId: idOf('h2'), name: 'h2' }]
       access = { ...access, operators: [operatorKey.publicKey, second], tokenKey, banned }
-      expect(await sign('operator', 'remove', second)).toMatchObject({ code: 0 })
-      expect(orders().map(({ kind }) => kind)).toEqual(kinds)
+      expect(await sign('operator', 'remove', second, '--keep-keys')).toMatchObject({ code: 0 })
+      // The last one rotates the token.
+      expect(orders().map(({ kind }) => kind)).toEqual([...kinds, 'access'])
     },
   )
 

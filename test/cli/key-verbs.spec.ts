@@ -246,7 +246,9 @@ describe('an order', () => {
     expect(
       await agent.run('operator', 'remove', shown!.replace(/\W+$/, ''), '--operator-key', key),
     ).toMatchObject({
-      code: 0,
+      // This agent does not answer the rotation that follows.
+      code: 3,
+      stderr: expect.stringMatching(/has 1 operator key\n.*the token may still be valid/),
     })
     const { signed } = JSON.parse(agent.requests.find(({ method }) => method === 'POST')!.body) as {
       signed: string

@@ -117,18 +117,16 @@ describe.each([
     expect(shown).not.toContain('Sign this?')
   })
 
-  it('shows what it repeats if the node reports no cluster, and at a terminal signs only after a yes', async () => {
+  it('shows what it repeats if the node reports no cluster, and signs only after a yes at a terminal', async () => {
     says = { clusterId: '' }
-    const scripted = await run(words)
-    expect(scripted.shown).toContain(untyped)
-    expect(scripted.request).not.toHaveProperty('bases')
-    for (const typed of ['\n', ''])
+    expect((await run(words)).shown).toContain(untyped)
+    for (const typed of [undefined, '\n', ''])
       expect(await run(words, typed)).toMatchObject({
         code: 1,
         signed: [],
         shown: expect.stringContaining('ERR_NOT_CONFIRMED'),
       })
-    expect((await run(words, 'y\n')).signed).toHaveLength(1)
+    expect((await run(words, 'y\n')).request).not.toHaveProperty('bases')
   })
 })
 
@@ -154,12 +152,12 @@ it.each([
 })
 
 it('a request builds on a pending one only if this key signed that', async () => {
-  const first = await run(`operator remove ${foreign}`)
+  const [first] = (await run(`operator remove ${foreign} --keep-keys`)).signed as [SettingsRequest]
   const [pending = ''] = posted()
   says = { serial: 2, operators: [own], pending }
   const { request } = await run('token rotate', '')
   expect(request).toMatchObject({ serial: 3, operators: [own] })
-  expect(request.bases).toEqual([...first.request.bases!, settingsDigest(first.request, { digest })])
+  expect(request.bases).toEqual([...first.bases!, settingsDigest(first, { digest })])
   // Other settings than those of the pending request, and a pending request with another content.
   const [ours, other] = ['cd', 'ce'].map((byte) => byte.repeat(16)) as [string, string]
   const altered = pending.replace(Buffer.from(ours).toString('hex'), Buffer.from(other).toString('hex'))
