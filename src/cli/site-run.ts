@@ -24,6 +24,10 @@ export async function runInSite(typed: Invocation, site: SiteFolder, run: Run): 
     throw new MusterError('ERR_SITE_CONVERT', { path: site.directory })
   if (command.opensSite || !site.isConverted) return run(inSite(typed, site))
   const isOpen = await open(typed, site, namesAgent)
+  if (!isOpen && typed.flags.isSet('operator-key')) {
+    printTo(typed)('This key does not open the secrets of this folder, so the folder is not used.')
+    return run(typed)
+  }
   const invocation = inSite(typed, site)
   try {
     const stranger = namesAgent && typed.hosts === undefined ? await strangerOf(invocation, site) : undefined
@@ -47,7 +51,7 @@ export async function runInSite(typed: Invocation, site: SiteFolder, run: Run): 
   }
 }
 
-/** Returns false for a clone without a key, which can still ask an agent that the command names. */
+/** Returns false for a clone that no key opens, which can still ask an agent that the command names. */
 async function open(invocation: Invocation, site: SiteFolder, namesAgent: boolean): Promise<boolean> {
   const { terminal } = invocation
   const consent = async (text: string): Promise<void> => {
@@ -61,7 +65,7 @@ async function open(invocation: Invocation, site: SiteFolder, namesAgent: boolea
     await syncFolder(site, syncUserOf(invocation, site, consent))
     return true
   } catch (error) {
-    if (namesAgent && hasCode(error, 'ERR_SITE_CLONE') && site.local().vault === undefined) return false
+    if (namesAgent && hasCode(error, 'ERR_SITE_CLONE', 'ERR_SITE_GIT') && site.local().vault === undefined) return false
     throw error
   }
 }
