@@ -67,6 +67,7 @@ export function outcomes(): readonly Sequence[] {
       seed,
       nodes: 3,
       hasShop: shopOperations.includes(run),
+      hasFolder: run.startsWith('spec '),
       steps: [{ run, ...mishaps }],
     })),
   )

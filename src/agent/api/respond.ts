@@ -52,7 +52,7 @@ export function acceptedOrThrow({ accepted, reason, message }: LocalAnswer): Sig
   if (!accepted) throw new MusterError('ERR_ORDER_REFUSED', { detail: message })
   if (reason === unsaved)
     throw new MusterError('ERR_PENDING', {
-      detail: `This node cannot write the request to its disk: ${message.replace(/\.$/, '')}`,
+      detail: `This node cannot write the request to its disk: ${message.replace(/\.( Nothing was changed\.)?$/, '')}`,
       remedy:
         'The request takes effect when the disk is repaired, which `muster why` shows. To withdraw it, reboot the node first.',
     })

@@ -1,7 +1,7 @@
 import { apiVersion } from '../../api/resources.ts'
 import type { SpecChange } from '../../client/spec-changes.ts'
 import type { SpecOptions, SpecResult } from '../../client/types.ts'
-import type { ExitCode } from '../../errors/index.ts'
+import { type ExitCode, hasCode } from '../../errors/index.ts'
 import { readGivenBytes, textOfBytes } from '../../system/saved-text.ts'
 import { formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
@@ -63,7 +63,7 @@ export const specCommands: readonly Command[] = [
     examples: ['muster spec set controlPlane=5', "muster spec set 'k3s.disable=[traefik]' --dry-run"],
     run: async (invocation) => {
       const client = await clientOf(invocation)
-      return report(invocation, await client.setSpec(invocation.words, await specOptionsOf(invocation)))
+      return change(invocation, (options) => client.setSpec(invocation.words, options))
     },
   },
   {
@@ -79,7 +79,7 @@ changed since it was written.`,
     run: async (invocation) => {
       const { path, text } = await readSpecFile(invocation)
       const client = await clientOf(invocation)
-      return report(invocation, await client.applySpec(text, { ...(await specOptionsOf(invocation)), path }))
+      return change(invocation, (options) => client.applySpec(text, { ...options, path }))
     },
   },
 ]
@@ -89,14 +89,6 @@ async function readSpecFile({
   terminal,
 }: Invocation): Promise<{ readonly path: string; readonly text: string }> {
   return { path, text: textOfBytes(path, await readGivenBytes(path, terminal.stdin)) }
-}
-
-async function specOptionsOf(invocation: Invocation): Promise<SpecOptions> {
-  const print = await changePrinterOf(invocation)
-  const options = optionsOf(invocation, (event) => {
-    if (event.type === 'spec-changes') print(event.changes)
-  })
-  return { ...options, dryRun: invocation.flags.isSet('dry-run') }
 }
 
 async function changePrinterOf(invocation: Invocation): Promise<(changes: readonly SpecChange[]) => void> {
@@ -114,12 +106,30 @@ async function changePrinterOf(invocation: Invocation): Promise<(changes: readon
   }
 }
 
-async function report(invocation: Invocation, result: SpecResult): Promise<ExitCode> {
+/** A change that is in force or pending also goes into the site folder. */
+async function change(
+  invocation: Invocation,
+  call: (options: SpecOptions) => Promise<SpecResult>,
+): Promise<ExitCode> {
   const { flags, site } = invocation
-  if (result.changes.length === 0 || flags.isSet('dry-run')) return 0
+  const print = await changePrinterOf(invocation)
+  let keys: readonly string[] = []
+  const options = optionsOf(invocation, (event) => {
+    if (event.type !== 'spec-changes') return
+    keys = event.changes.map(({ key }) => key)
+    print(event.changes)
+  })
+  const save = async (): Promise<void> => {
+    if (site) await (await import('../site-updates.ts')).followSettings(invocation, site, keys)
+  }
+  const dryRun = flags.isSet('dry-run')
+  const result = await call({ ...options, dryRun }).catch(async (error: unknown) => {
+    if (hasCode(error, 'ERR_PENDING')) await save()
+    throw error
+  })
+  if (result.changes.length === 0 || dryRun) return 0
   const done = `applied in plan generation ${result.generation}`
   const code = reportOutcome(invocation, result, done, 'set the previous values through the same node')
-  const keys = result.changes.map(({ key }) => key)
-  if (site) await (await import('../site-updates.ts')).followSettings(invocation, site, keys)
+  await save()
   return code
 }
