@@ -16,7 +16,7 @@ export const causes = {
   'shared address': /same address/,
   token: /different (network )?token|old token/,
   disk: /StateWritable|K3sDiskSpace/,
-  clock: /ClockAgreed/,
+  clock: /ClockAgreed|machine's clock is/,
 } as const
 
 export type Cause = keyof typeof causes
