@@ -65,7 +65,8 @@ async function open(invocation: Invocation, site: SiteFolder, namesAgent: boolea
     await syncFolder(site, syncUserOf(invocation, site, consent))
     return true
   } catch (error) {
-    if (namesAgent && hasCode(error, 'ERR_SITE_CLONE', 'ERR_SITE_GIT') && site.local().vault === undefined) return false
+    if (namesAgent && hasCode(error, 'ERR_SITE_CLONE', 'ERR_SITE_GIT') && site.local().vault === undefined)
+      return false
     throw error
   }
 }

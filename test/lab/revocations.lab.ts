@@ -49,7 +49,12 @@ const attempts: Readonly<Record<string, (lab: Lab) => Promise<boolean>>> = {
   'Token and voucher': (lab) => succeeds(laptop.run(lab, 'cd thief; muster get nodes')),
   "k3s' CAs, passwords and keys": async (lab) => {
     const [server = ''] = hostsOf(await statuses(lab), 'control-plane').toSorted()
-    const { stdout } = await lab.exec(server, [process.execPath, thief, at('disk'), hostOf(lab.state, server).root])
+    const { stdout } = await lab.exec(server, [
+      process.execPath,
+      thief,
+      at('disk'),
+      hostOf(lab.state, server).root,
+    ])
     return (JSON.parse(stdout) as readonly string[]).length > 0
   },
   'Admin kubeconfig': (lab) => succeeds(laptop.kubectlNodes(lab)),
