@@ -20,31 +20,27 @@ export const keepKeysFlag: Readonly<Record<'keep-keys', Flag>> = {
 export async function banNodes(invocation: Invocation): Promise<ExitCode> {
   const { words, flags, terminal } = invocation
   const client = await clientOf(invocation)
-  const members = flags.isSet('keep-keys') ? [] : await holdersOfKeys(invocation)
-  let hadKeys = false
+  const { items } = await client.nodes(optionsOf(invocation))
+  const ids: string[] = []
   const result = await printingNewToken(invocation, (options) =>
     client.ban(words, {
       ...options,
       force: flags.isSet('force'),
       onEvent: (event) => {
-        hadKeys ||= event.type === 'banned' && members.includes(event.node.nodeId)
+        if (event.type === 'banned') ids.push(event.node.nodeId)
         options.onEvent?.(event)
       },
     }),
   )
   if (result.applied) terminal.stderr.write(`${words.join(', ')}: banned\n`)
   const code = reportRotation(invocation, result)
-  return hadKeys ? replaceSharedKeys(invocation, code, ['apps']) : code
-}
-
-/** The nodes of the plan, and the banned ones: their ban may have been interrupted. A pending node has only the token. */
-async function holdersOfKeys(invocation: Invocation): Promise<readonly string[]> {
-  const client = await clientOf(invocation)
-  const { items } = await client.nodes(optionsOf(invocation))
+  if (flags.isSet('keep-keys')) return code
+  // A node that was removed keeps its name in the plan. A pending one has only the token.
   const { banned } = await client.access(optionsOf(invocation))
-  return [...items.filter(({ role }) => role !== ''), ...banned.filter(({ name }) => name !== '')].map(
-    ({ nodeId }) => nodeId,
-  )
+  const holders = [...items.filter(({ role }) => role !== ''), ...banned.filter(({ name }) => name !== '')]
+  return holders.some(({ nodeId }) => ids.includes(nodeId))
+    ? replaceSharedKeys(invocation, code, ['apps'])
+    : code
 }
 
 /** What follows `muster operator remove`. Throws ERR_PENDING. */

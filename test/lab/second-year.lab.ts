@@ -6,7 +6,7 @@ import { afterAll, describe, expect } from 'vitest'
 import { openSecrets } from '../../src/apps/secrets.ts'
 import { SiteFolder } from '../../src/client/folder/site-folder.ts'
 import { usableConfig } from '../../src/client/folder/tokens.ts'
-import { wipeHost } from '../../src/lab/hosts.ts'
+import { switchOn, wipeHost } from '../../src/lab/hosts.ts'
 import { hostOf } from '../../src/lab/state.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { commandsOfPage } from '../support/page-commands.ts'
@@ -113,6 +113,7 @@ describe('a site that grows', () => {
   scenario("it loses its disk, and comes back with its data from the tutorial's backup", async (lab) => {
     await on(lab, 'owner', linesOf('docs/getting-started/install.md', '5. Check the cluster').join('\n'))
     await wipeHost(lab.state, hostOf(lab.state, 'h1'))
+    await switchOn(lab.name, 'h1')
     // The first ISO has done its work.
     const late = new LiveHost(lab, 'h2', 'empty')
     await late.boot(at('owner/shop/out/muster.iso'))

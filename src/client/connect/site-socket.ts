@@ -61,6 +61,8 @@ export class SiteSocket implements RemoteSocket {
   readonly #closing = new AbortController()
   /** The node that has listed the others. */
   readonly #entries = new Map<SiteLink, NodeId>()
+  /** The members that a known node has listed. A read-only folder cannot remember them. */
+  #vouched: readonly NodeId[] = []
   #key: Promise<OperatorKey> | undefined
   #refusals = 0
   #wantsAny = false
@@ -175,13 +177,15 @@ export class SiteSocket implements RemoteSocket {
       }
     }
     this.#entries.set(link, entry)
+    if (site.cluster !== undefined && this.#isKnown(entry))
+      this.#vouched = site.nodes.flatMap(({ nodeId, role }) => (role === '' ? [] : nodeId))
     return link
   }
 
   /** Only the first contact rests on the token. */
   #isKnown(id: NodeId | undefined): boolean {
     const known = this.#init.folder.nodes().flatMap(({ nodeId }) => nodeId ?? [])
-    return known.length === 0 || known.includes(id ?? '')
+    return known.length === 0 || [...known, ...this.#vouched].includes(id ?? '')
   }
 
   /** Throws ERR_SITE_CLUSTER if only another cluster has responded. */

@@ -164,7 +164,7 @@ const bootstrap: z.ZodType<BootstrapBlock | undefined> = z
       .date({ error: 'expected a date such as 2027-03-01' })
       .optional()
       .describe(
-        'The last day (UTC) on which a newly installed machine may bootstrap a cluster unasked. Later ones only join, until you run `muster start`. Install media get the third day after they are made, unless you set another.',
+        'The last day (UTC) on which a newly installed machine may bootstrap a cluster unasked. Later ones only join, until you run `muster start`. A stick counts its machines instead. Install media get the third day after they are made, unless you set another.',
       ),
     auto: flag(
       'Bootstrap with every node that is discovered (at least three), once no new node has appeared for `timers.settle`.',

@@ -110,9 +110,12 @@ function wholly(directory: string): Version {
 
 function versionsOn(node: NodeId, { directories, copies }: Survey): readonly Version[] {
   const backups = backupsOf(copies.filter(({ holder, isDamaged }) => holder === node && !isDamaged))
+  // Its node has the data, but none of its backups.
+  const isSlim = (volume: string): boolean =>
+    copies.some((one) => one.holder === node && one.isSlim && one.catalog.volume === volume)
   return [
-    ...directories.flatMap(({ peer, stage, name }) =>
-      peer.id === node && stage === 'live' ? wholly(name) : [],
+    ...directories.flatMap(({ peer, stage, name, volume }) =>
+      peer.id === node && stage === 'live' && !isSlim(volume) ? wholly(name) : [],
     ),
     ...[...Map.groupBy(backups, ({ volume }) => volume).values()].map((same) => {
       const { directory, takenAt, order } = lastBackup(same)!

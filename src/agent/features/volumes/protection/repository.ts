@@ -164,12 +164,11 @@ export class Repository {
     return catalog
   }
 
-  /** The packs of a slim repository that are only elsewhere. */
+  /** The packs of a slim repository that may be elsewhere. The disk cannot tell: an upload brings and drops them at any time. */
   async absent(): Promise<readonly RepositoryFile[]> {
     if (!this.notes.isSlim || this.catalog === undefined) return []
-    const here = new Map(await this.present())
     const listed = await this.listed(this.catalog)
-    return listed.filter(([name]) => isPack(name) && !here.has(name) && !this.forgotten.has(name))
+    return listed.filter(([name]) => isPack(name) && !this.forgotten.has(name))
   }
 
   /** Deletes packs that are known to be elsewhere. */

@@ -175,7 +175,7 @@ export class Schedule {
   }
 
   async #note(task: Task, { name, path, claim }: LocalVolume, fault: Fault | undefined): Promise<void> {
-    const { time, logger, taker, locks, signal } = this.#parts
+    const { time, logger, taker, locks, signal, peers, self } = this.#parts
     const key = `${task} ${path}`
     if (fault === undefined) return void this.#failed.delete(key)
     const { count = 0 } = this.#failed.get(key) ?? {}
@@ -187,8 +187,9 @@ export class Schedule {
       await locks
         .hold([name], signal, async () => {
           const repository = taker.current(name)
+          const isWholeSite = peers.all.every(({ id, isConnected }) => isConnected || id === self)
           // Its packs are gone with the places that had them, so the next backup must not build on them.
-          if (repository?.notes.isSlim && isLostFile(fault))
+          if (repository?.notes.isSlim && isLostFile(fault) && isWholeSite)
             await taker.abandon(repository, failure(fault.detail))
           else await repository?.note({ isSuspect: true })
         })

@@ -24,16 +24,26 @@ export class Spill {
   }
 
   /** Whether another place may have room. No node's disk is filled with a backup that it cannot finish. */
-  async isPossible(volumes: readonly LocalVolume[]): Promise<boolean> {
+  async isPossible(
+    volumes: readonly LocalVolume[],
+    currentOf: (volume: string) => string | undefined,
+  ): Promise<boolean> {
     const { targets, tools, directories, self } = this.#parts
     if (targets().length > 0) return true
     const { nodes, copies } = await this.#surveyor.take()
     const others = nodes.filter(({ id, isLeaving }) => id !== self && !isLeaving)
     if (others.length === 0) return false
-    const isHeld = ({ name }: LocalVolume, node: string): boolean =>
-      copies.some(
-        ({ holder, catalog, isDamaged }) => holder === node && catalog.volume === name && !isDamaged,
+    // Of two copies of a replaced repository, one yields to the new one.
+    const isHeld = ({ name }: LocalVolume, node: string): boolean => {
+      const whole = copies.filter(
+        ({ holder, catalog, isDamaged }) => holder !== self && catalog.volume === name && !isDamaged,
       )
+      const own = whole.filter(({ holder }) => holder === node)
+      return (
+        own.some(({ catalog }) => catalog.id === currentOf(name)) ||
+        (own.length > 0 && whole.length > own.length)
+      )
+    }
     const sizes = await Promise.all(volumes.map(({ path }) => tools.sizeOf(directories.onDisk('live', path))))
     return others.some(
       ({ id, spareBytes }) =>

@@ -34,11 +34,14 @@ export async function stage(
     const complete = (isSlim?: true): Promise<Repository> =>
       copies.complete(catalog, work, { need: 'urgent', credentials, isSlim, ...care })
     // Without room for both the backup and the data, the packs are fetched as restic reads them.
-    const lacking = Math.max(0, snapshot.bytes - (store.find(catalog.id)?.bytes ?? 0))
-    const repository = await (lacking > 0 && (await store.room('urgent')) < lacking + snapshot.bytes
+    // A complete copy stays one, so that its damage is not taken for packs that are elsewhere.
+    const local = store.find(catalog.id)
+    const maySlim = (local?.catalog?.serial ?? 0) < catalog.serial
+    const needed = Math.max(0, snapshot.bytes - (local?.bytes ?? 0)) + snapshot.bytes
+    const repository = await (maySlim && (await store.room('urgent')) < needed
       ? complete(true)
       : complete().catch((error: unknown) =>
-          isOutOfRoom(faultOf(error)) ? complete(true) : Promise.reject(error),
+          maySlim && isOutOfRoom(faultOf(error)) ? complete(true) : Promise.reject(error),
         ))
     const absent = repository.notes.isSlim
       ? absentPacks(repository, copies.sourcesOf(catalog, work, credentials), work.signal)

@@ -91,7 +91,12 @@ export class Taker {
     } catch (error) {
       // A move sends the files straight to its target instead.
       const isBackup = purpose === 'scheduled' || purpose === 'requested'
-      if (!isBackup || !isOutOfRoom(faultOf(error)) || !(await this.#spill.isPossible(volumes))) throw error
+      if (
+        !isBackup ||
+        !isOutOfRoom(faultOf(error)) ||
+        !(await this.#spill.isPossible(volumes, (name) => this.current(name)?.id))
+      )
+        throw error
       return this.#take(volumes, purpose, work, true)
     }
   }
@@ -220,6 +225,11 @@ export class Taker {
   async #usable(volume: string, work: Work): Promise<Repository | undefined> {
     const repository = this.current(volume)
     if (repository === undefined) return undefined
+    const { peers, targets } = this.#parts
+    if (repository.notes.isSlim && peers.all.length === 1 && targets().length === 0) {
+      await this.abandon(repository, failure('the places that had its data are gone'))
+      return undefined
+    }
     try {
       await (repository.notes.isPruning
         ? this.prune(repository, work)
