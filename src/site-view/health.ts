@@ -88,7 +88,7 @@ function judgeData(site: SiteResource): Verdict {
   const [lost, unsaved] = [reported('VolumesAvailable'), reported('VolumesProtected')]
   if (lost !== undefined) return { tone: 'bad', text: lost }
   if (backups === null) return { tone: 'unknown', text: 'There is no backup yet.' }
-  const text = [unsaved ?? volumes?.message, backups.message].filter(Boolean).join(' ')
+  const text = [unsaved ?? volumes?.message, `etcd: ${backups.message}`].filter(Boolean).join(' ')
   if (unsaved !== undefined || backups.status === 'false') return { tone: 'warn', text }
   return {
     tone: backups.status === 'true' && (volumes?.status ?? 'true') === 'true' ? 'good' : 'unknown',
