@@ -588,6 +588,33 @@ it('calls data saved only while another node has it, also after this one has lef
   expect(await states(alone)).toEqual(['set-aside unsaved', 'backups unsaved'])
 })
 
+it('keeps a pack in the catalog of a slim repository while an upload brings and drops it', async () => {
+  const { take, current } = await newMachine()
+  await take()
+  const repository = current()!
+  const names = async () => (await repository.listed(repository.catalog!)).map(([file]) => file)
+  const pack = (await names()).find((file) => file.startsWith('data/'))!
+  const [path, present] = [join(repository.path, pack), repository.present.bind(repository)]
+  const content = readFileSync(path)
+  await repository.drop([pack])
+  vi.spyOn(repository, 'present').mockImplementation(() =>
+    present().finally(() => (existsSync(path) ? rmSync(path) : write(path, content))),
+  )
+  await repository.publish(repository.catalog!, self.crypto)
+  expect(await names()).toContain(pack)
+})
+
+it('does not count the backups of a slim repository as saved by the node that has their volume', async () => {
+  const { heldCopy, parts } = await newMachine()
+  const { catalog } = heldCopy()
+  const stateWith = async (isSlim: boolean) => {
+    const copies = [{ ...copyOn(other, catalog), isSlim, isDamaged: isSlim }]
+    const survey = { nodes: [other], directories: [directoryOn(other, 0)], copies }
+    return (await new Holdings(parts as never).list(survey)).find(({ kind }) => kind === 'backups')?.state
+  }
+  expect([await stateWith(false), await stateWith(true)]).toEqual(['saved', expect.not.stringMatching(/^saved/)])
+})
+
 it('counts no ephemeral volume as a loss, also once the drain has deleted its claim', async () => {
   const volume = { ...volumeOn(self, 1), isEphemeral: true }
   const { take, parts, peers } = await newMachine(volume)
