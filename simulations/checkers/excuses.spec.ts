@@ -44,7 +44,7 @@ it.each([
       turns,
       identity: { id, crypto: { verifyOperator: () => true } },
       disk: { document: { values: { plan: { plan } } } },
-      core: { generation: 1, view: () => view },
+      core: { generation: 1, view: () => view, glance: () => ({ chain: {} }) },
     }) as unknown as Machine
   const world = {
     timeline: { now: 0 },

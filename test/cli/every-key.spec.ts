@@ -46,6 +46,7 @@ const neighbours: Readonly<Record<string, unknown>> = {
 /** Where neither the schema's examples nor its type give a valid value. */
 const values: Readonly<Record<string, unknown>> = {
   'muster.token': newNetwork({ name: 'other' }).token,
+  'muster.bootstrap.until': '2027-03-01',
   'muster.bootstrap.voters': [`12D3KooW${'a'.repeat(44)}`],
   'muster.voucher': newVoucher({
     networkId: networkOf(token)!,
