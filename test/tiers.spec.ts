@@ -87,7 +87,10 @@ describe('the areas', () => {
   })
 
   it("make a feature's file concern its labs, and a step concern the labs that play it", () => {
-    expect(namesFor('src/agent/features/volumes/protection/driver.ts')).toEqual(['lab-large-volume', 'lab-volumes'])
+    expect(namesFor('src/agent/features/volumes/protection/driver.ts')).toEqual([
+      'lab-large-volume',
+      'lab-volumes',
+    ])
     expect(namesFor('test/lab/fixtures/stolen-disk.ts')).toEqual(['lab-disasters', 'lab-revocations'])
   })
 })

@@ -12,7 +12,7 @@ import { reportOutcome } from './outcome.ts'
 export const keepKeysFlag: Readonly<Record<'keep-keys', Flag>> = {
   'keep-keys': {
     type: 'boolean',
-    summary: 'nobody else has its secrets: keep the keys of Kubernetes and of the folder',
+    summary: 'its secrets are not exposed: keep the keys of Kubernetes and of the folder',
   },
 }
 

@@ -143,7 +143,7 @@ export function isStaticAddress(file: string): boolean {
  * bootstrap or install may differ, and so may the token, as long as it belongs to the same network.
  */
 export function isSameForMember(before: AgentConfig, after: AgentConfig, reader: Reader): boolean {
-  const effective = ({ machine, bootstrapUntil: _, ...config }: AgentConfig): object => {
+  const effective = ({ machine, ...config }: AgentConfig): object => {
     const { install, ...others } = machine
     const mounts = ['bind_mounts', 'ephemeral_mounts', 'data_disks', 'extra-dirs-rootfs'].map(
       (key) => install?.[key],
@@ -157,7 +157,12 @@ export function isSameForMember(before: AgentConfig, after: AgentConfig, reader:
       bootstrapDelayMs: 0,
       saidBy: 0,
     }
-    return { ...config, ...unused, machine: reader === 'machine' ? { ...others, mounts } : 0 }
+    return {
+      ...config,
+      ...unused,
+      bootstrapUntil: undefined,
+      machine: reader === 'machine' ? { ...others, mounts } : 0,
+    }
   }
   return isSame(effective(before), effective(after))
 }

@@ -208,7 +208,7 @@ const catalogue = {
   ERR_SITE_STRANGER: {
     message:
       'No node that this folder knows of {name} responds, but only {node}, which is not sent any secret.',
-    hint: 'Switch on one of the nodes that were in the cluster before. If that machine is yours, pass `--host admin@ADDRESS`. If all others are gone for good, run `muster site forget-cluster`.',
+    hint: 'Switch on one of the nodes that were in the cluster before. If that machine is yours, pass `--host admin@ADDRESS`. If all others are permanently gone, run `muster site forget-cluster`.',
     exitCode: 1,
   },
   ERR_SITE_SETTINGS: {

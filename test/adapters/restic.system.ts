@@ -106,7 +106,9 @@ it('works with its packs elsewhere, and reads them only to restore', async () =>
   const save = async (to: typeof whole, parent?: string): Promise<string> => {
     sh('head -c 100000 /dev/urandom >changing', directory)
     return (
-      (await restic.snapshot([{ repository: to, directory, parent }], { signal })) as { id: string }[]
+      (await restic.snapshot([{ repository: to, directory, parent }], { signal })) as readonly {
+        id: string
+      }[]
     )[0]!.id
   }
   sh('mkdir old; head -c 100000 /dev/urandom >old/photo', directory)

@@ -21,7 +21,7 @@ describe.each([
   ['an off-site directory', 1],
 ])('with %s', (_, nodes) => {
   const name = `large-${nodes}`
-  const step = inOrder()
+  const scenario = inOrder()
   let lab: Lab
   let dismiss = (): void => undefined
   let written = ''
@@ -66,7 +66,7 @@ for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path";
     dismiss()
   })
 
-  step('it is backed up, and again after a change', async () => {
+  scenario('it is backed up, and again after a change', async () => {
     await settled(lab, database.hostsOn(lab), nodes)
     for (const host of database.hostsOn(lab)) await shrink(host)
     await database.startDatabase(lab)
@@ -80,7 +80,7 @@ for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path";
     expect((await volume()).protection).toBe(nodes > 1 ? 'protected' : 'local')
   })
 
-  step('it is restored, although the data and its backup do not fit together', async () => {
+  scenario('it is restored, although the data and its backup do not fit together', async () => {
     if (nodes > 1) {
       const dead = database.databaseHost(lab)
       await lab.add()

@@ -117,7 +117,7 @@ export const leftOut: Readonly<Record<string, string>> = {
   'it is a service, not a request':
     'agent, forwarder, relay, netboot, machine serve-netboot, machine announce',
   "it changes one machine's disks or boot, and nothing in the plan": `install, install confirm, upgrade, machine rollback, health, machine apply,
-    machine seal, machine forget-disk, machine setup-card, machine write-release, machine mount-disks, machine fetch-config`,
+    machine seal, machine forget-disk, machine erase-disk, machine setup-card, machine write-release, machine mount-disks, machine fetch-config`,
   'it calls a server outside, and changes nothing in the site': 'alerts test',
   'it reaches no site, only off-site targets and a registry: alerts.lab.ts': 'fleet *',
   'it is about a lab': 'lab *, vm *',

@@ -79,8 +79,8 @@ the operator key; if the token has none, root on this machine is enough.`,
     description: `Machines only join if their install media are used up or older than three days, or if they were in a cluster before.
 In a site folder, this lets all of them bootstrap. Elsewhere, run it on each machine.
 
-In \`auto\` mode, the bootstrap waits for every node that was ever seen. Name in --without only nodes that are gone for
-good: a node that is merely partitioned could bootstrap a second cluster. That needs the token's operator key, if any.`,
+In \`auto\` mode, the bootstrap waits for every node that was ever seen. Name in --without only nodes that are gone
+permanently: one that is merely partitioned could bootstrap a second cluster. That needs the token's operator key.`,
     flags: {
       without: {
         type: 'string',

@@ -81,7 +81,7 @@ export async function readPulled(
   if (isNew && current === undefined)
     throw refused(
       'is damaged, or is not encrypted for your operator key',
-      'Send the output of `muster key show FILE` to an operator, who runs `muster operator add KEY` in their folder and commits the result. If nobody can, `MUSTER_SITE= muster config site --host admin@ADDRESS` prints the file for a new folder.',
+      'Send the output of `muster key show FILE` to an operator, who runs `muster operator add KEY` in their folder and commits the result. Without one, `MUSTER_SITE= muster config site --host admin@ADDRESS` prints the file for a new folder.',
     )
   if (current && !isOfSite(current))
     throw refused('belongs to another site', 'Check `git log` for who has put it here.')

@@ -612,7 +612,10 @@ it('does not count the backups of a slim repository as saved by the node that ha
     const survey = { nodes: [other], directories: [directoryOn(other, 0)], copies }
     return (await new Holdings(parts as never).list(survey)).find(({ kind }) => kind === 'backups')?.state
   }
-  expect([await stateWith(false), await stateWith(true)]).toEqual(['saved', expect.not.stringMatching(/^saved/)])
+  expect([await stateWith(false), await stateWith(true)]).toEqual([
+    'saved',
+    expect.not.stringMatching(/^saved/),
+  ])
 })
 
 it('counts no ephemeral volume as a loss, also once the drain has deleted its claim', async () => {
