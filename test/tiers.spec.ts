@@ -75,7 +75,7 @@ describe('the areas', () => {
   })
 
   it('make a page concern exactly the tests that execute it', () => {
-    expect(namesFor('docs/guides/recovery.md')).toEqual(['lab-disasters', 'lab-second-year'])
+    expect(namesFor('docs/guides/recovery.md')).toEqual(['lab-second-year', 'lab-disasters'])
     expect(namesFor('docs/guides/troubleshooting.md', 'CHANGELOG.md', 'docs/README.md')).toEqual([])
   })
 
@@ -88,8 +88,8 @@ describe('the areas', () => {
 
   it("make a feature's file concern its labs, and a step concern the labs that play it", () => {
     expect(namesFor('src/agent/features/volumes/protection/driver.ts')).toEqual([
-      'lab-large-volume',
       'lab-volumes',
+      'lab-large-volume',
     ])
     expect(namesFor('test/lab/fixtures/stolen-disk.ts')).toEqual(['lab-disasters', 'lab-revocations'])
   })
