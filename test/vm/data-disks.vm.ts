@@ -12,6 +12,7 @@ import { reached, vmUntil } from './support/machines.ts'
 import { isSkipped, skipNote } from './support/obstacle.ts'
 import { upgrade } from './support/slots.ts'
 import { isGood, shell, steppedLab } from './support/stepped-lab.ts'
+import { erasedMark } from '../../src/os/install/blank-disk.ts'
 
 const volumes = '/var/lib/rancher/k3s/storage'
 const planted = 'text in a volume of a pod'
@@ -165,6 +166,7 @@ mkdir /run/copy; mount -t xfs -o ro,norecovery,nouuid /dev/mapper/copy /run/copy
     expect(
       readFileSync(fileOf(lab, 'large'))
         .subarray(0, 3 * 2 ** 20)
+        .fill(0, erasedMark.offset, erasedMark.offset + erasedMark.bytes.length)
         .some(Boolean),
     ).toBe(false)
   })

@@ -154,7 +154,8 @@ export function connectByOperatorKey(): void {
 
   scenario('reaches the server through the one reachable node, without a relay', async (lab) => {
     await relay.stop()
-    writeFileSync(file('token'), token)
+    // The removal of the first key has rotated it.
+    writeFileSync(file('token'), (await lab.exec('h2', ['muster', 'token', 'show'])).stdout)
     const flags = [
       '--token-file',
       file('token'),
