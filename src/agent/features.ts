@@ -21,7 +21,7 @@ import { servicesFeature } from './features/services/index.ts'
 import { siteFeature } from './features/site/index.ts'
 import { statusFeature } from './features/status/index.ts'
 import { tokenFeature } from './features/token/index.ts'
-import { volumesFeature } from './features/volumes/index.ts'
+import { type VolumesFeature, volumesFeature } from './features/volumes/index.ts'
 import { auditIn } from './operations/audit.ts'
 import { OperationBoard } from './operations/board.ts'
 import { rebootsOf } from './operations/reboots.ts'
@@ -52,10 +52,10 @@ export async function createFeatures(context: Context): Promise<Features> {
     port && (await import('./features/api-address/index.ts')).apiAddressFeature(context, port)
   const encryption = await encryptionFeature(context)
   const token = tokenFeature(context)
-  const backups = backupsFeature(context, encryption, token)
+  const backups = backupsFeature(context, encryption, token, () => volumes.recordWriters())
   const events = await eventsFeature(context)
   const [board, audit] = [new OperationBoard(), auditIn(events)]
-  const volumes = volumesFeature(context, { board, audit })
+  const volumes: VolumesFeature = volumesFeature(context, { board, audit })
   const nodes = nodesFeature(context, volumes, board)
   const pods = podsFeature(context, nodes)
   const holds = await RolloutWatch.open(context)

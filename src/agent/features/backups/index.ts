@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { apiVersion, type BackupData, type BackupEvent } from '../../../api/resources.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
-import type { Time } from '../../../system/time.ts'
+import { type Time, within } from '../../../system/time.ts'
 import { streamLines } from '../../api/respond.ts'
 import type { Context, Serving } from '../../runtime/feature.ts'
 import type { EncryptionFeature } from '../encryption/index.ts'
@@ -14,6 +14,7 @@ export function backupsFeature(
   context: Context,
   { records }: EncryptionFeature,
   token: TokenFeature,
+  prepare: () => Promise<void>,
 ): Serving<'backups'> & { readonly service: BackupController } {
   const service = new BackupController({
     ...context,
@@ -32,12 +33,20 @@ export function backupsFeature(
     readChunk: (chunk) => service.readChunk(chunk),
     controllers: [service],
     conditions: () => [service.condition],
-    routes: backupRoutes(service, context.time),
+    routes: backupRoutes(service, context.time, prepare),
     stop: () => service.stop(),
   }
 }
 
-export function backupRoutes(backups: BackupController, time: Time): Serving<'backups'>['routes'] {
+/** A backup is worth more than its preparation. */
+const prepareMs = 10_000
+
+/** @param prepare runs before a backup that an operator asks for */
+export function backupRoutes(
+  backups: BackupController,
+  time: Time,
+  prepare?: () => Promise<void>,
+): Serving<'backups'>['routes'] {
   return {
     'GET /v1/backups': async () => ({ apiVersion, kind: 'BackupList', items: await backups.list() }),
     'GET /v1/backups/download': ({ id }, response) =>
@@ -49,6 +58,12 @@ export function backupRoutes(backups: BackupController, time: Time): Serving<'ba
       }),
     'POST /v1/backups': (_, response) =>
       streamLines<BackupEvent>(response, time, async (send, signal) => {
+        if (prepare)
+          await within(
+            time,
+            prepareMs,
+            prepare().catch(() => undefined),
+          )
         let last = ''
         const item = await backups.take((message) => {
           if (message !== last) send({ kind: 'Waiting', message })

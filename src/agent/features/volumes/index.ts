@@ -33,6 +33,8 @@ export interface VolumesFeature extends Serving<'volumes'> {
   readonly evacuate: (drainMs: number, mustMove: (claim: string) => boolean) => Evacuator | undefined
   /** The move or restore that is under way. Throws if no server can tell. */
   readonly operations: () => Promise<readonly OperationItem[]>
+  /** Has etcd name the node of each new volume, so that a restore from its next backup trusts that node's backups. */
+  readonly recordWriters: () => Promise<void>
   /** Backs up the volumes of a namespace now, and waits. Empty if the site backs up none. Throws ERR_VOLUME. */
   readonly backUpNamespace: (
     namespace: string,
@@ -183,6 +185,10 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
       }
     },
     operations: async () => (isUsed() || loaded ? (await load()).operations() : []),
+    recordWriters: async () => {
+      if (!blockerOf(context)) await inventory.current()
+      if (isUsed()) await (await load()).recordWriters()
+    },
     backUpNamespace: async (namespace, signal, report = () => undefined) => {
       if (!blockerOf(context)) await inventory.current()
       return isUsed() ? (await load()).backUp({ namespace }, { signal, report }).catch(explain) : []

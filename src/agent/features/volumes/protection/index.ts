@@ -108,6 +108,7 @@ export class Protection {
   readonly #surveyor: Surveyor
   readonly #schedule: Schedule
   readonly #holdings: Holdings
+  readonly #operations: Operations
   #departure: Departure | undefined
   #sizes: ReadonlyMap<string, { readonly bytes: number; readonly at: number }> = new Map()
 
@@ -119,7 +120,7 @@ export class Protection {
     this.#holdings = new Holdings(parts)
     const taker = new Taker(parts, copies, new Orders(parts, surveyor), new Spill(parts, copies, surveyor))
     const schedule = (this.#schedule = new Schedule({ ...parts, taker, copies, surveyor }))
-    const operations = new Operations(parts, surveyor)
+    const operations = (this.#operations = new Operations(parts, surveyor))
     const reclaimer = new Reclaimer(parts, surveyor)
     const none = (): null => null
     this.responders = {
@@ -332,6 +333,16 @@ export class Protection {
         }
     }
     throw failure('no server is ready', 'See `muster why`.')
+  }
+
+  /** On a server, without waiting for the next survey. */
+  async recordWriters(): Promise<void> {
+    const { peers, inventory } = this.#parts
+    const isRecorded = ({ shape, writers, path }: LocalVolume): boolean =>
+      !shape || writers?.[directoryOf(path).generation] !== undefined
+    if (!peers.own?.isServer || inventory.known?.every(isRecorded) === true) return
+    await this.#surveyor.take()
+    await this.#operations.recordWriters()
   }
 
   async holdings(): Promise<readonly VolumeHolding[]> {

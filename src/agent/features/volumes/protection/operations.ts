@@ -59,7 +59,7 @@ export class Operations implements Controller {
     if (!own?.isServer || own.isWitness) return undefined
     try {
       if (await this.#driver.drive()) return { afterMs: retryMs }
-      await this.#recordWriters()
+      await this.recordWriters()
       await this.#withdrawOvertaken()
       return await this.#settle()
     } catch (error) {
@@ -213,7 +213,7 @@ export class Operations implements Controller {
     await this.#parts.peers.ask(found.peer.id, 'settle', { path: found.path, step: 'discard' }, work)
   }
 
-  async #recordWriters(): Promise<void> {
+  async recordWriters(): Promise<void> {
     const { inventory, objects } = this.#parts
     for (const { path, peer, stage, generation } of this.#surveyor.last?.directories ?? []) {
       const volume = inventory.known?.find((one) => one.path === path && one.node === peer.name)
