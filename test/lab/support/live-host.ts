@@ -1,7 +1,15 @@
 // Boots a machine of a lab from an ISO. The programs are the real ones, in the order of their units. This file stands in
 // for the hardware and the initrd: the only disk is a file, and there is no firmware.
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Background } from '../../../src/lab/background.ts'
 import { machineOf } from '../../../src/lab/hosts.ts'
@@ -57,9 +65,8 @@ export class LiveHost {
   constructor(lab: Lab, machine: string, content: 'empty' | 'windows') {
     this.#lab = lab
     this.#machine = machine
-    this.root = join(lab.state.directory, `live-${machine}`)
+    this.root = mkdtempSync(join(lab.state.directory, `live-${machine}-`))
     this.disk = join(this.root, 'sda')
-    rmSync(this.root, { recursive: true, force: true })
     write(this.disk, '')
     truncateSync(this.disk, diskBytes)
     if (content === 'windows')
