@@ -18,12 +18,15 @@ import {
 import { isNodeId } from './input.ts'
 import { type KeyFile, readOperatorKey } from './operator.ts'
 import { namedNode, reviewNodes } from './review.ts'
-import { appliedWithinMs, conflict, requireOperator, type Session } from './session.ts'
+import { conflict, requireOperator, type Session } from './session.ts'
 import type { ChangeResult, NamedNode, VoucherOptions } from './types.ts'
 import { warnOfStranding } from './volumes.ts'
 import { requireLevel } from './site-level.ts'
 
 // The use cases that decide who belongs to the cluster. Each reads the settings, signs, submits, and waits for the plan.
+
+/** How long an admitted machine gets to show its join ticket. */
+const connectedWithinMs = 30_000
 
 export async function admit(session: Session, names: readonly string[]): Promise<readonly NamedNode[]> {
   const { key, current } = await begin(session)
@@ -62,7 +65,7 @@ function untilAdmitted(
       !guests.some(({ nodeId }) => nodeId === id)
     return nodes.filter(({ nodeId }) => nodeId !== self.nodeId && !isInside(nodeId))
   }
-  return session.poll(waiting, (left) => left.length === 0, appliedWithinMs)
+  return session.poll(waiting, (left) => left.length === 0, connectedWithinMs)
 }
 
 /** The token is rotated second, so that no node passes the new one to a banned machine. A repetition only rotates it. */
@@ -320,7 +323,7 @@ async function untilApplied(
 }
 
 function pollAccess(session: Session, isDone: (access: AccessResource) => boolean): Promise<AccessResource> {
-  return session.poll(() => session.call('GET /v1/access'), isDone, appliedWithinMs)
+  return session.pollVoters(() => session.call('GET /v1/access'), isDone)
 }
 
 /** Finds a pending node by its fingerprint, hostname or id. Throws ERR_USAGE. */

@@ -23,8 +23,9 @@ export interface Connection {
   readonly confirm: (review: SigningReview) => Promise<void>
 }
 
-/** How long to wait for the plan that applies a request. */
-export const appliedWithinMs = 10_000
+/** How long to wait for the plan that applies a request. Busy voters that have lost their leader need several ballots. */
+const appliedWithinMs = 60_000
+const quorumCheckMs = 5_000
 
 /** How often the agent is polled until a plan has applied a request. */
 const pollIntervalMs = 250
@@ -102,6 +103,14 @@ export class Session implements Connection {
       const value = await read()
       if (isDone(value) || performance.now() >= giveUpAt) return value
       await this.sleep(pollIntervalMs)
+    }
+  }
+
+  /** Polls until the voters have applied a request, unless they have lost their quorum. */
+  async pollVoters<T>(read: () => Promise<T>, isDone: (value: T) => boolean): Promise<T> {
+    for (let waitedMs = quorumCheckMs; ; waitedMs += quorumCheckMs) {
+      const value = await this.poll(read, isDone, quorumCheckMs)
+      if (isDone(value) || waitedMs >= appliedWithinMs || (await this.lostQuorum())) return value
     }
   }
 

@@ -20,9 +20,6 @@ import { type SpecChange, specChanges, withSettings, withValuesOf } from './spec
 import type { SpecOptions, SpecResult } from './types.ts'
 import { requireLevel } from './site-level.ts'
 
-/** How long to wait for the plan that applies a change. */
-const appliedWithinMs = 5_000
-
 /** How often single keys are set if a concurrent change wins each time. */
 const attemptsMax = 5
 
@@ -133,7 +130,7 @@ async function submit(
 
 async function untilDecided(session: Session, serial: number): Promise<SpecResource | 'pending'> {
   const read = (): Promise<SpecResource> => session.call('GET /v1/spec')
-  const after = await session.poll(read, ({ operatorSerial }) => operatorSerial >= serial, appliedWithinMs)
+  const after = await session.pollVoters(read, ({ operatorSerial }) => operatorSerial >= serial)
   return after.operatorSerial >= serial ? after : 'pending'
 }
 

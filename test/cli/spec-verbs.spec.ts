@@ -105,6 +105,8 @@ describe('spec', () => {
   })
 
   it('set signs exactly one order, with the next serial, that the operator key verifies', async () => {
+    const conditions = [{ type: 'VotersQuorum', status: 'false', message: '', hint: '' }]
+    agent.answer({ '/v1/spec': present, '/v1/order': { accepted: true }, '/v1/status': { conditions } })
     const ran = await agent.run(
       'spec',
       'set',

@@ -4,7 +4,7 @@ import { hasTarget, restartOf } from '../../core/model/rollout.ts'
 import { sameData } from '../../core/model/same-data.ts'
 import { busyNodeMs, silenceText, targetText } from '../../core/status/rollout-machine.ts'
 import { hasCode, MusterError } from '../../errors/index.ts'
-import { appliedWithinMs, type Session } from '../session.ts'
+import type { Session } from '../session.ts'
 import type { RolloutResult, WaitOptions } from '../types.ts'
 import { pollPauseMs } from '../poll-pause.ts'
 import { belowLevel } from '../site-level.ts'
@@ -42,7 +42,7 @@ export function awaitApplied(session: Session, submitted: SubmittedRollout): Pro
     refuseReplaced(submitted, rollout)
     return rollout
   }
-  return session.poll(read, ({ applied }) => applied >= submitted.serial, appliedWithinMs)
+  return session.pollVoters(read, ({ applied }) => applied >= submitted.serial)
 }
 
 /**
