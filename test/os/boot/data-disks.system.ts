@@ -161,7 +161,7 @@ describe.skipIf(imageToolsLacking !== '')(`a data disk${skipNote(imageToolsLacki
     expect(mounts()).toEqual(['muster-no-disk'])
     expect(await boot([one, other])).toContain('matches several disks')
     expect(await boot([one], [volumes, { name: 'more', mount: '/data' }])).toContain('and so does "more"')
-    expect(await boot([random])).toContain('contains data that looks encrypted')
+    expect(await boot([random])).toContain('contains data of an unknown kind')
     expect(await boot([used])).toContain('contains ext2')
     expect(await boot([one], [{ ...volumes, mount: '/var' }])).toContain('cannot be mounted over')
     machine.file('/persist/var/lib/longhorn/replica', '')

@@ -78,7 +78,7 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
   [
     'a PersistentVolume in memory',
     one(manifest, volume('/var/db')),
-    /^warning: \/var\/db is in memory.*@ path: \/var\/db/,
+    /^error: \/var\/db is in memory.*@ path: \/var\/db/,
   ],
   [
     'Longhorn in memory',
@@ -86,7 +86,7 @@ const mistakes: readonly (readonly [string, object, RegExp])[] = [
       manifest,
       'apiVersion: helm.cattle.io/v1\nkind: HelmChart\nspec:\n  chart: longhorn\n  failurePolicy: abort\n  valuesContent: |\n    defaultDataPath: /data',
     ),
-    /^warning: \/data is in memory/,
+    /^error: \/data is in memory/,
   ],
   ['appending to a file that persists', one(manifest, '# more', { append: true }), /appended again/],
 
