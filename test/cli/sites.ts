@@ -108,7 +108,7 @@ export class Copy {
     const networkId = networkOf(token)!
     node.token = token
     node.siteConfig = { text }
-    node.spec = { ...node.spec, networkId }
+    node.spec = { networkId, spec: { ...node.spec.spec, controlPlane: 1 } }
     node.change({ networkId, level: 5, operators: [publicKey] })
     node.installations = {
       prepare: async ({ config }, { fetch }) => {
