@@ -43,7 +43,7 @@ describe('completion', () => {
     ['muster --h', ['--host']],
     ['muster --host admin@h1 get no', ['nodes']],
     ['muster status --host admin@h1 --w', ['--watch']],
-    ['muster wait a', ['active']],
+    ['muster wait a', ['active', 'applications']],
     ['muster lab wait ', ['active', 'chartered', 'ready']],
     ['muster node remove edge-', ['edge-3', 'edge-12']],
     ['muster node remove edge-3 ', ['']],
