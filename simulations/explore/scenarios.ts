@@ -1,4 +1,6 @@
 import type { ClusterPlan } from '../../src/core/model/plan.ts'
+import type { BanRules } from './bans.ts'
+import { banMachine } from './bans.ts'
 import type { EpochRules } from './epochs.ts'
 import { epochMachine } from './epochs.ts'
 import { executionMachine } from './execution/machine.ts'
@@ -383,6 +385,17 @@ const epochs: readonly (readonly [name: string, expected: string, rules: EpochRu
   ['broken: each first server is its own arbiter', 'R3', { ...noVoter, without: 'one-arbiter' }],
 ]
 
+const threeServers: BanRules = { machines: abc, budget: { signings: 3, plans: 3, outages: 2 } }
+const rash: BanRules = { ...threeServers, hasRashProposer: true }
+
+const bans: readonly (readonly [name: string, expected: string, rules: BanRules])[] = [
+  ['ban: operators ban servers at once, while machines go off', 'safe', threeServers],
+  ['ban: the same with two spare machines', 'safe', { ...threeServers, machines: 'abcde' }],
+  ['ban: a proposer applies every ban that it has', 'safe', rash],
+  ['broken: only the node that is asked checks a ban', 'S28', { ...threeServers, without: 'after' }],
+  ['broken: bans that no judge looks at', 'S28', { ...rash, without: 'judge' }],
+]
+
 function counts(some: object | undefined): string[] {
   return Object.entries(some ?? {}).map(([name, count]) => `${name} ${count}`)
 }
@@ -420,5 +433,12 @@ export const scenarios: readonly Scenario[] = [
       ', ',
     ),
     explore: () => search(epochMachine(rules)),
+  })),
+  ...bans.map(([name, expected, rules]) => ({
+    name,
+    expected,
+    slow: slow.has(name),
+    bounds: [`machines ${rules.machines}`, ...counts(rules.budget)].join(', '),
+    explore: () => search(banMachine(rules)),
   })),
 ]

@@ -430,6 +430,7 @@ export class AccessOperator {
       this.#letIn(
         id,
         machine.index % 2 === 0 && planOf(machine) === undefined ? machine : (target ?? machine),
+        machine.token.operatorKey,
       )
   }
 
@@ -441,10 +442,22 @@ export class AccessOperator {
     return isSpent && machines.some(({ core }) => core?.view().clusterObstacle?.reason === 'NotLetIn')
   }
 
-  #letIn(subject: NodeId, on: Machine): void {
-    const serial = serialAt(this.#site.timeline.now)
-    this.#note(subject, this.#keyOn(on).id)
-    this.#give(on, requests.admit, { kind: 'admit', networkId, subject, serial })
+  /** @param trusted the key in the subject's token. `node admit` takes no other while that one is valid. */
+  #letIn(subject: NodeId, on: Machine, trusted?: string): void {
+    const statement = {
+      kind: 'admit',
+      networkId,
+      subject,
+      serial: serialAt(this.#site.timeline.now),
+    } as const
+    const isValid = planOf(on)?.body.access?.operators.includes(trusted ?? '') === true
+    const key = this.#keys.all.find(({ id }) => isValid && id === trusted) ?? this.#keyOn(on)
+    this.#note(subject, key.id)
+    on.push({
+      kind: 'request',
+      requestId: requests.admit,
+      request: { kind: 'order', signed: signedBy(key, statement) },
+    })
   }
 
   /** A key that may order on this machine. One without a plan knows that of its token, which is up to date. */
