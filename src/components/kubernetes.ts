@@ -40,7 +40,10 @@ export type { DiskFindings } from '../adapters/k3s/volumes.ts'
 export interface Kubernetes {
   readonly nodes: KubeNodes
   readonly names: NameService
-  readonly volumes: Pick<Volumes, 'list' | 'inspect' | 'publish' | 'setGuarded' | 'others' | 'mountedPaths'>
+  readonly volumes: Pick<
+    Volumes,
+    'list' | 'inspect' | 'publish' | 'setGuarded' | 'unguarded' | 'others' | 'mountedPaths'
+  >
   readonly manifests: Pick<Manifests, 'list' | 'applied' | 'setWithheld'>
   readonly nodeStatus: Pick<NodeStatus, 'publish' | 'markUnknown' | 'record'>
   readonly rollouts: Pick<RolloutObjects, keyof RolloutObjects>

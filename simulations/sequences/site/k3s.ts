@@ -119,6 +119,7 @@ export function kubernetesOf(machine: Machine): Kubernetes {
       ? new Volumes(layoutUnder(machine.name), { ask: (_, request) => shop.ask(request, machine) })
       : {
           list: async () => [],
+          unguarded: async () => [],
           others: async () => [],
           mountedPaths: async () => [],
           inspect: async () => ({ missing: [], orphaned: [] }),

@@ -88,6 +88,13 @@ export class Volumes {
     return volumes?.some(({ shape }) => shape) ? this.#annotated(volumes) : volumes
   }
 
+  /** On a server: the volumes that local-path would erase with their claim. Cheap enough to ask every second. */
+  async unguarded(): Promise<readonly string[]> {
+    const answer = await this.#api.ask('server', { path: '/api/v1/persistentvolumes', mayLag: true })
+    const { items = [] } = (answer?.body ?? {}) as { readonly items?: readonly PersistentVolume[] }
+    return items.flatMap((volume) => (localVolumeOf(volume)?.isGuarded === false ? volume.metadata.name : []))
+  }
+
   /** On a server. Whatever fails is retried by the next call. */
   async publish(volumes: readonly LocalVolume[]): Promise<void> {
     const data = {

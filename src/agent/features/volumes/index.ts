@@ -155,6 +155,12 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
         failure: { reason: 'Volumes', what: 'cannot list the volumes' },
         reconcile,
       },
+      {
+        name: 'volume-guard',
+        everyMs: 1_000,
+        failure: { reason: 'Volumes', what: 'cannot guard a new volume' },
+        reconcile: () => inventory.guardNew(),
+      },
       ...(guardReset
         ? [
             {

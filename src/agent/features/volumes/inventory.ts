@@ -37,6 +37,16 @@ export class VolumeInventory {
     await this.#refresh()
   }
 
+  /** Guards a new volume before its pod has started, so that even a claim that is deleted at once gets its last backup. */
+  async guardNew(): Promise<void> {
+    const { glance, volumes, backups } = this.#init
+    const { chain, membership } = glance()
+    const own = chain.newest && assignmentOf(chain.newest.plan.body, membership.self)
+    if (own?.role !== 'control-plane' || backups() !== 'on' || this.#known === undefined) return
+    const known = new Set(this.#known.map(({ name }) => name))
+    if ((await volumes.unguarded()).some((name) => !known.has(name))) await this.current()
+  }
+
   get known(): readonly LocalVolume[] | undefined {
     return this.#known
   }
