@@ -12,7 +12,7 @@ export interface Rule<Reason extends string = string> {
   readonly local?: readonly Reason[]
   /** Reasons that need nobody, or that another alert covers. */
   readonly except?: readonly Reason[]
-  /** Reasons that stop an application until the operator acts. Their alert does not wait for `alerts.after`. */
+  /** Reasons that stop an application until the operator acts. Their alert does not wait for `alerts.after`, and a lost quorum does not hide it. */
   readonly urgent?: readonly Reason[]
   /** It also follows from a lost quorum, or from the reboot of another node. */
   readonly isSymptom?: true

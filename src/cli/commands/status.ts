@@ -75,7 +75,12 @@ async function withOtherNodes(invocation: Invocation, own: readonly string[]): P
   const others = findingsOf(site, site.via.nodeId)
     .filter(({ message }) => !own.some((line) => line.includes(message)))
     .map(({ who, message, hint }) => `${who}: ${message} ${hint}`.trim())
-  if (own[0] !== allIsWell) return [`As ${site.via.name} sees it:`, ...own, ...others]
+  // A stalled node knows its cause, at which the responding one can only guess.
+  const stalled = site.nodes.some(
+    ({ liveness, knowledge }) => liveness !== 'alive' && knowledge === 'current',
+  )
+  const seen = [`As ${site.via.name} sees it:`, ...own]
+  if (own[0] !== allIsWell) return stalled ? [...others, ...seen] : [...seen, ...others]
   return others.length > 0 ? others : [`Nothing: ${site.summary}.`]
 }
 

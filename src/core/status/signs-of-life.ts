@@ -24,7 +24,7 @@ export function signOfLife(
     silentMs >= pathOutlivesMs &&
     input.overlay?.peers.some((peer) => peer.id === id && peer.path !== undefined) === true
   )
-    return `still answers on the overlay. Check ${agent}, that firewalls allow muster's TCP port, and ${largePackets}.`
+    return `still answers on the overlay. Check ${agent} and its disk, that firewalls allow muster's TCP port, and ${largePackets}.`
   if (hasFailed(dialFailures.refused))
     return `refuses connections, so a machine runs at its address. Check ${agent} and its firewall.`
   return undefined

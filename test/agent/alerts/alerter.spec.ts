@@ -53,6 +53,12 @@ it.each(['h1', 'h2', 'h3'])('reports the volume of a dead %s within a minute', a
   expect(await site.minutes(0.75)).toEqual(['+VolumeUnavailable/VolumesUnreachable'])
 })
 
+it('reports a volume within a minute also when the quorum is lost with it', async () => {
+  site.problems = { h3: ['VolumesAvailable/VolumesUnreachable', 'VotersQuorum/NoQuorum'] }
+  site.stop('h1', 'h2')
+  expect(await site.minutes(1)).toEqual(['+VolumeUnavailable/VolumesUnreachable'])
+})
+
 it.each([
   ['h1', 2, 2],
   ['h1', 6, 6],

@@ -15,7 +15,7 @@ export const causes = {
   firewall: /UDP is being dropped|check the firewalls between|allow UDP port/,
   'shared address': /same address/,
   token: /different (network )?token|old token/,
-  disk: /StateWritable|K3sDiskSpace/,
+  disk: /StateWritable|K3sDiskSpace|repair the disk/,
   clock: /ClockAgreed|machine's clock is/,
 } as const
 
@@ -119,9 +119,10 @@ export const faults: readonly Fault[] = [
       await inFolder('spec set timers.dead_after=6m')
     },
     repair: ({ lab }, host) => shell(lab, host, `umount -l ${pathOn(lab, host, 'var/lib/muster')}`),
-    inFolder: 'agent',
+    inFolder: 'disk',
     onVictim: 'disk',
-    tolerated: ['power or path'],
+    // By the other nodes, which ask it only for a command in the folder.
+    tolerated: ['power or path', 'agent'],
   },
   {
     name: "a worker's clock jumps by an hour",

@@ -45,7 +45,8 @@ export function findingsIn(site: SiteResource, rebooting: ReadonlySet<string>): 
   const isExplained = ({ rule, problem }: Found): boolean =>
     rule === quorumLost
       ? isPlanned
-      : rebooting.has(problem.nodeId) || (rule.isSymptom === true && isDisturbed)
+      : rebooting.has(problem.nodeId) ||
+        (rule.isSymptom === true && (isUrgent(problem) ? rebooting.size > 0 : isDisturbed))
   const isOver = ({ name, nodeId }: Problem, firedAgoMs: number): boolean => {
     // A condition shows only its worst reason.
     if (all.some(({ problem }) => problem.name === name && problem.nodeId === nodeId)) return false

@@ -105,13 +105,28 @@ export function siteNodeIds({ self, chain, membership, door }: NodeView): readon
 
 /** Why there is, or is not, a current report of a node. */
 export function knowledgeOf(view: NodeView, id: NodeId, heard: Heard | undefined): SiteNode['knowledge'] {
-  const member = memberOf(view, id)
-  if (member?.liveness !== 'alive') return 'silent'
-  if (id !== view.self && ![id, view.self].every((one) => plannedIn(view).has(one))) return 'refused'
+  const isAlive = memberOf(view, id)?.liveness === 'alive'
+  if (!isAlive && !(mayReport(view, id) && heard?.outcome === 'answered' && diskProblemsIn(heard).length > 0))
+    return 'silent'
+  if (id !== view.self && !arePlanned(view, id)) return 'refused'
   if (heard === undefined) return 'pending'
   if (heard.outcome !== 'answered') return heard.outcome
   const currentMs = Math.max(reportCurrentMs, 2 * roundMs(view.membership.members.length))
-  return heard.last !== undefined && view.now - heard.last.at <= currentMs ? 'current' : 'pending'
+  if (heard.last !== undefined && view.now - heard.last.at <= currentMs) return 'current'
+  return isAlive ? 'pending' : 'silent'
+}
+
+/** A node that cannot write answers no probe, so it counts as dead. But it keeps its connections, and can say why. */
+export function mayReport(view: NodeView, id: NodeId): boolean {
+  return arePlanned(view, id) && (memberOf(view, id)?.liveness === 'alive' || view.connected.includes(id))
+}
+
+function diskProblemsIn(heard: Heard | undefined): NodeReport['problems'] {
+  return heard?.last?.report.problems.filter(({ type }) => type === 'StateWritable') ?? []
+}
+
+function arePlanned(view: NodeView, id: NodeId): boolean {
+  return [id, view.self].every((one) => plannedIn(view).has(one))
 }
 
 const planned = new WeakMap<object, ReadonlySet<NodeId>>()
@@ -137,7 +152,11 @@ function nodeOf({ view, heard, scrub = same }: SiteInput, nodeId: NodeId, name: 
   const assignment = plan?.body.assignments.find((one) => one.nodeId === nodeId)
   const answer = heard(nodeId)
   const knowledge = knowledgeOf(view, nodeId, answer)
-  const report = answer?.last?.report ?? null
+  const whole = answer?.last?.report ?? null
+  // All else that a stalled node says is outdated.
+  const isStalled = knowledge === 'current' && member?.liveness !== 'alive'
+  const report =
+    whole && isStalled ? { ...whole, problems: diskProblemsIn(answer), waiting: [], paths: [] } : whole
   const heardAt = answer?.last?.at ?? (member && (view.lastHeard(nodeId) ?? member.since))
   const hosts = (record?.endpoints ?? []).flatMap((endpoint) =>
     endpoint.includes('/p2p-circuit') ? [] : (multiaddrHost(endpoint) ?? []),

@@ -6,7 +6,7 @@ import type { Entry } from '../events/entry.ts'
 import type { EventSource } from '../events/placement.ts'
 import type { Exchange } from './exchange.ts'
 import type { Heard } from './present-site.ts'
-import { knowledgeOf, roundMs, siteNodeIds } from './present-site.ts'
+import { mayReport, roundMs, siteNodeIds } from './present-site.ts'
 import type { ReportBody } from './wire.ts'
 import { reportBodyCodec, sentEntriesMax } from './wire.ts'
 
@@ -61,7 +61,7 @@ export class Survey {
     const limit = Math.min(sentEntriesMax, Math.max(entriesPerNodeMin, Math.floor(entriesMax / ids.size)))
     const waits: Promise<void>[] = []
     for (const id of ids) {
-      if (id === view.self || knowledgeOf(view, id, undefined) !== 'pending') continue
+      if (id === view.self || !mayReport(view, id)) continue
       const known = this.#known.get(id)
       const ageMs = view.now - (known?.askedAt ?? Number.NEGATIVE_INFINITY)
       const hasChanged = known?.record !== members.get(id)?.record

@@ -96,11 +96,12 @@ function waitingHint(lost: readonly VolumeItem[], { chain, membership, now }: No
   const members = membersById(membership)
   const servers = serversOf(assignments)
   const online = servers.filter(({ nodeId }) => members.get(nodeId)?.liveness === 'alive')
+  const off = servers.flatMap((one) => (online.includes(one) ? [] : one.name))
   const owners = assignments.filter(({ name }) => lost.some(({ node }) => node === name))
   return (
     rebootHint({ plan: chain.newest, view: membership, now }, owners) ??
     (online.length < majorityOf(servers.length)
-      ? 'No volume can move until a majority of the servers is back, or the cluster is recovered.'
+      ? `Its pods are down until the servers are back, which loses nothing. If they stay off, run \`muster recover --lost ${off.join(',')}\`: it also restores the volumes from their last backups.`
       : undefined)
   )
 }
