@@ -28,6 +28,7 @@ import {
   writeLedger,
 } from './whole/ledger.ts'
 import { Owner } from './whole/owner.ts'
+import { writeEverywhere } from './whole/paths.ts'
 import { inOrder } from './support/scenarios.ts'
 
 const kept = process.env['MUSTER_TEST_KEEP']
@@ -108,33 +109,23 @@ scenario('an OS rollout', async () => {
   expect(/Started .*muster: image writer/.test(logs), 'the writer has a cgroup of its own').toBe(true)
 })
 
-scenario('an orderly reboot, which lets the pod end and keeps only what persists', async () => {
-  const { lab } = owner
-  const host = await ledgerHost()
-  const stops = async (): Promise<number> => Number(await answerTo(lab, '/cgi-bin/stops', /^\d+\n$/))
-  const [stopsBefore, systemBefore] = [await stops(), systemOf(host)]
-  await whileWriting(lab, async () => {
-    await owner.on(host, 'touch /var/lib/mark /var/lib/rancher/mark; systemctl reboot')
-    await expect.poll(() => systemOf(host) ?? systemBefore, patience).not.toBe(systemBefore)
-  })
-  expect(await stops()).toBeGreaterThan(stopsBefore)
-  expect(await owner.on(host, 'find /var/lib -maxdepth 2 -name mark')).toBe('/var/lib/rancher/mark')
-})
-
-define('refuses a pod that would write into memory, and admits one that writes to the disk', async () => {
-  const tryPath = (path: string): Promise<string> => {
-    const containers = [{ name: 'a', image: 'a', volumeMounts: [{ name: 'data', mountPath: '/data' }] }]
-    const overrides = JSON.stringify({
-      spec: { containers, volumes: [{ name: 'data', hostPath: { path } }] },
+scenario(
+  'an orderly reboot, which lets the pod end and keeps all that the API lets a pod write',
+  async () => {
+    const { lab } = owner
+    const host = await ledgerHost()
+    const stops = async (): Promise<number> => Number(await answerTo(lab, '/cgi-bin/stops', /^\d+\n$/))
+    const checkPaths = await writeEverywhere(owner, host)
+    const [stopsBefore, systemBefore] = [await stops(), systemOf(host)]
+    await whileWriting(lab, async () => {
+      await owner.on(host, 'touch /var/lib/mark /var/lib/rancher/mark; systemctl reboot')
+      await expect.poll(() => systemOf(host) ?? systemBefore, patience).not.toBe(systemBefore)
     })
-    return owner.on(
-      'h1',
-      `kubectl run a --image a --dry-run=server --overrides ${quoted(overrides)} 2>&1 || true`,
-    )
-  }
-  expect(await tryPath('/var/lib/mark')).toContain('is in memory')
-  expect(await tryPath('/var/lib/rancher/mark')).toContain('created')
-})
+    expect(await stops()).toBeGreaterThan(stopsBefore)
+    expect(await owner.on(host, 'find /var/lib -maxdepth 2 -name mark')).toBe('/var/lib/rancher/mark')
+    await checkPaths()
+  },
+)
 
 scenario('a power cut of the whole site, just after the pod has started', async () => {
   const { lab } = owner
