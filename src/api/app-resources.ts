@@ -41,6 +41,8 @@ export interface AppItem {
   readonly isRollback: boolean
   /** The registry tag that the site follows; may be empty. */
   readonly channel: string
+  /** The public key whose releases the site takes by itself, from a channel or a stick. */
+  readonly releaseKey?: string | undefined
   /** Online nodes that lack its images. */
   readonly lacking: readonly string[]
   /** Sentences about the channel, the backups before the last change, and what was kept. */

@@ -1,6 +1,9 @@
-import { existsSync } from 'node:fs'
+import { createPublicKey } from 'node:crypto'
+import { existsSync, readFileSync } from 'node:fs'
+import type { SiteFolder } from '../client/folder/site-folder.ts'
 import type { ChangeResult } from '../client/types.ts'
 import { type ExitCode, messageOf, MusterError } from '../errors/index.ts'
+import { keyInHex } from '../system/key-in-hex.ts'
 import { clientOf, optionsOf } from './agent-access.ts'
 import type { Flag, Invocation } from './command.ts'
 import { printingNewToken } from './new-token.ts'
@@ -80,6 +83,13 @@ async function replaceSharedKeys(
   }
   if (site?.local().vault !== undefined) {
     const words = kinds.filter((kind) => existsSync(site.path(`${kind}Key`)))
+    await stopTrusting(invocation, site, words).catch(
+      unfinished(
+        invocation,
+        "the site may still take what the folder's old keys sign",
+        'Run the command again.',
+      ),
+    )
     await (await import('./site-sharing.ts')).replaceKeys({ ...invocation, words }, site)
   }
   const client = await clientOf(invocation)
@@ -91,6 +101,28 @@ async function replaceSharedKeys(
       'Kubernetes has new keys. Run `muster kubeconfig --merge`, and change the passwords in your Secrets and in the configuration.\n',
     )
   return 0
+}
+
+/** Ends the channels and delegations through which these keys of the folder would still reach the site. */
+async function stopTrusting(
+  invocation: Invocation,
+  site: SiteFolder,
+  kinds: readonly string[],
+): Promise<void> {
+  const { stderr } = invocation.terminal
+  const [client, options] = [await clientOf(invocation), optionsOf(invocation)]
+  const keyOf = (file: 'imageKey' | 'releaseKey'): string =>
+    keyInHex(createPublicKey(readFileSync(site.path(file))))
+  const channel = kinds.includes('image') ? (await client.rolloutStatus(options)).channel : undefined
+  if (channel !== undefined && channel.key === keyOf('imageKey')) {
+    await client.abortRollout(options)
+    stderr.write(
+      `The site no longer follows ${channel.reference}. Follow it again after \`muster site upgrade\`.\n`,
+    )
+  }
+  const apps = kinds.includes('release') ? await client.endDelegations(keyOf('releaseKey'), options) : []
+  for (const name of apps)
+    stderr.write(`${name} takes no release from a channel or a stick until the next \`muster app apply\`.\n`)
 }
 
 function unfinished({ signal }: Invocation, risk: string, remedy: string): (error: unknown) => never {

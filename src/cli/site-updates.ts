@@ -59,7 +59,9 @@ export async function followSettings(
   keys: readonly string[],
 ): Promise<void> {
   const { stderr } = invocation.terminal
-  const { networkId, spec, ordered } = await (await clientOf(invocation)).spec(optionsOf(invocation))
+  // Also after an interruption: the node has the request.
+  const signal = AbortSignal.timeout(updateWithinMs)
+  const { networkId, spec, ordered } = await (await clientOf(invocation)).spec({ signal })
   if (networkId !== networkOfFolder(site)) return
   const wanted = ordered?.spec ?? spec
   if (!(await saveSettings(site, wanted, keys)))
@@ -76,7 +78,8 @@ export async function forFolder(site: SiteFolder, text: string): Promise<string>
   // The shell has emptied the file that this is printed to.
   const subject = site.text(layout.config) === '' ? 'config' : 'printed'
   await noteSeen(site, subject, configDigests(text)).catch(() => undefined)
-  return withNewerVoucher(site, withoutJoinDelay(text))
+  const plain = withoutJoinDelay(text)
+  return withNewerVoucher(site, hasCluster(site) ? joinOnly(plain) : plain)
 }
 
 /** A configuration as new machines get it. That of another site stays as it is. Throws ERR_SITE_PENDING, ERR_SITE_TOKEN, ERR_USAGE. */

@@ -670,6 +670,12 @@ export class MusterClient {
     return rollBackApp(this.#session(options), name, options)
   }
 
+  /** Has the site take no more releases of this key (in hex) from a channel or a stick. Returns the applications that did. */
+  async endDelegations(releaseKey: string, options?: RequestOptions): Promise<readonly string[]> {
+    const { endDelegations } = await import('./apps/requests.ts')
+    return endDelegations(this.#session(options), releaseKey)
+  }
+
   /** Uninstalls an application, and keeps its volumes. */
   async removeApp(name: string, options: AppChangeOptions = {}): Promise<AppItem> {
     const { removeApp } = await import('./apps/requests.ts')

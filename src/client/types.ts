@@ -271,6 +271,8 @@ export interface RecoveryResult {
   /** Name of its first server. */
   readonly first: string
   readonly newKeys: boolean
+  /** Set if a volume is not known to have its data back. The warnings say which, and why. */
+  readonly lacksVolumes?: true
 }
 
 /** Options of `heal`. Each side is named by one of its nodes, or by the beginning of its cluster's id. */

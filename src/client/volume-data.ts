@@ -42,8 +42,6 @@ const listMs = 180_000
 const resticMs = 24 * 3_600_000
 
 const signerNotes = {
-  reachable: '',
-  unreachable: '',
   banned: ', which is banned. A backup from after it was stolen may be forged.',
   unknown: ', which is not a current node.',
 }
@@ -145,7 +143,8 @@ export async function changeVolumes(
 }
 
 /**
- * After etcd was restored: gives every volume its current data. One that fails is a warning, and its pods wait.
+ * After etcd was restored: gives every volume its current data. One that fails is a warning, and its pods wait. Returns whether
+ * none has.
  * @param supply brings the site the backups that it lacks
  */
 export async function recoverVolumes(
@@ -153,7 +152,7 @@ export async function recoverVolumes(
   lost: readonly string[],
   { credentials, backupKey }: VolumeOptions,
   supply: (list: VolumeList) => Promise<void> = async () => undefined,
-): Promise<void> {
+): Promise<boolean> {
   const read = (): Promise<VolumeList | undefined> =>
     session.call('GET /v1/volumes').catch(() => {
       session.signal.throwIfAborted()
@@ -164,14 +163,17 @@ export async function recoverVolumes(
     (one) => one !== undefined && (!one.hasBackups || one.source === 'cluster'),
     listMs,
   )
-  if (list === undefined || (list.hasBackups && list.source !== 'cluster'))
+  const isListed = list !== undefined && (!list.hasBackups || list.source === 'cluster')
+  if (!isListed)
     session.warn('volumes-unknown', 'this node cannot list the volumes yet: check `muster volume list`')
   else if (!list.hasBackups && list.items.length > 0)
     session.warn(
       'volumes-unknown',
       'no volume was restored, because this node lacks restic or has volume backups off: check `muster volume list`',
     )
-  if (!list?.hasBackups) return
+  if (!list?.hasBackups)
+    return isListed && list.items.every(({ state }) => state !== 'stranded' && state !== 'missing')
+  let areBack = isListed
   await supply(list)
   const gone = new Set([
     nowhere,
@@ -204,6 +206,7 @@ export async function recoverVolumes(
       if (result.node !== '') session.emit({ type: 'recovering', message: resultText(result) })
     } catch (error) {
       session.signal.throwIfAborted()
+      areBack = false
       const hint = hasCode(error, 'ERR_VOLUME') ? ` ${(error as MusterError).hint}` : ''
       session.warn(
         'volumes-stranded',
@@ -211,6 +214,7 @@ export async function recoverVolumes(
       )
     }
   }
+  return areBack
 }
 
 export async function discardVolume(
@@ -374,7 +378,11 @@ async function review(session: Session, { changes, to, toId }: VolumeProposal): 
     const age = ageText(takenAt, ' ago')
     return `${claim} gets the backup${backup.claim === claim ? '' : ` of ${backup.claim}`} that ${node} took at ${dateText(takenAt)} (${age}, ${bytesText(bytes)}). Later writes are not in it.`
   }
-  const signers = changes.flatMap(({ signer }) => (signer ? signer.id + signerNotes[signer.state] : []))
+  const signers = changes.flatMap(({ signer }) =>
+    signer && signer.state !== 'reachable' && signer.state !== 'unreachable'
+      ? signer.id + signerNotes[signer.state]
+      : [],
+  )
   const silent = changes.find(({ isForced }) => isForced)?.from
   const text = reviewText([
     ...changes.map((change) => ['Volume', describe(change)] as const),

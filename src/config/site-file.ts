@@ -59,10 +59,14 @@ interface Value {
   readonly shown: unknown
 }
 
+/** muster writes these itself, and no node of a cluster heeds them. */
+const bootstrapRightKeys: readonly string[] = ['muster.bootstrap.delay', 'muster.bootstrap.until']
+
 /** Every value in which two configurations differ, in the order of their keys. */
 export function siteChanges(before: string, after: string): readonly SiteChange[] {
   const [from, to] = [valuesOf(before), valuesOf(after)]
   return [...new Set([...from.keys(), ...to.keys()])]
+    .filter((key) => !bootstrapRightKeys.includes(key))
     .filter((key) => !isSame(from.get(key)?.written, to.get(key)?.written))
     .toSorted()
     .map((key) => ({ key, from: from.get(key)?.shown, to: to.get(key)?.shown }))

@@ -260,6 +260,7 @@ async function newVoucher(invocation: Invocation): Promise<void> {
   const file = flags.text('token-file')
   if (file !== undefined && file !== '-') reportExposure(terminal, file, 'use the token in it')
   const { isTokenOf, saveSecrets } = await import('../../client/folder/config.ts')
+  const { hasCluster, noteBootstrapRight } = await import('../../client/folder/cluster.ts')
   const { usableConfig } = await import('../../client/folder/tokens.ts')
   if (
     site &&
@@ -280,6 +281,7 @@ async function newVoucher(invocation: Invocation): Promise<void> {
   terminal.stdout.write(`${voucher}\n`)
   if (site && isTokenOf(site, token ?? (await client.token(optionsOf(invocation))))) {
     await saveSecrets(site, { voucher })
+    if (hasCluster(site)) await noteBootstrapRight(site)
     terminal.stderr.write(
       'site.yaml has the new voucher. Run `muster iso` before you install another machine.\n',
     )

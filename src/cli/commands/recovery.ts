@@ -1,5 +1,6 @@
 import type { MusterClient } from '../../client/client.ts'
 import type { RecoveryResult, WaitOptions } from '../../client/types.ts'
+import type { ExitCode } from '../../errors/index.ts'
 import { clientOf } from '../agent-access.ts'
 import { timeoutMsOf, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Flag, type Invocation, timeFlag } from '../command.ts'
@@ -51,7 +52,7 @@ it. Volumes whose data is gone then come back from their own backups: on the nod
         rekey: invocation.flags.isSet('rekey'),
       }
       const [path = ''] = invocation.words
-      report(
+      return report(
         invocation,
         await call(invocation, (client, wait) => client.restore(path, { ...wait, ...options })),
       )
@@ -85,7 +86,10 @@ sides stay separate until you run \`muster heal\`.`,
         credentials: credentialsOf(invocation),
         database: invocation.flags.isSet('database'),
       }
-      report(invocation, await call(invocation, (client, wait) => client.recover({ ...wait, ...options })))
+      return report(
+        invocation,
+        await call(invocation, (client, wait) => client.recover({ ...wait, ...options })),
+      )
     },
   },
   {
@@ -154,7 +158,7 @@ function lostOf({ flags }: Invocation): readonly string[] {
     .filter(Boolean)
 }
 
-function report({ terminal }: Invocation, { first, newKeys }: RecoveryResult): void {
+function report({ terminal }: Invocation, { first, newKeys, lacksVolumes }: RecoveryResult): ExitCode {
   terminal.stderr.write(
     `The Kubernetes API is ready on ${first}. \`muster get nodes\` shows the others as they rejoin.\n`,
   )
@@ -162,4 +166,9 @@ function report({ terminal }: Invocation, { first, newKeys }: RecoveryResult): v
     terminal.stderr.write(
       'The old keys are no longer accepted. Get a new kubeconfig with `muster kubeconfig`, and --merge if you had merged it.\n',
     )
+  if (!lacksVolumes) return 0
+  terminal.stderr.write(
+    'Pending: not every volume has its data back. `muster volume list` shows which pods still wait.\n',
+  )
+  return 3
 }

@@ -7,7 +7,7 @@ import { formatTable } from '../../terminal/table.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
 import { agentFlags, type Command, type Flag, type Invocation, outputFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
-import { reportOutcome } from '../outcome.ts'
+import { hasSubmitted, reportOutcome } from '../outcome.ts'
 import { formatOf, formatterOf, printResource } from '../render.ts'
 
 const changeFlags: Readonly<Record<string, Flag>> = {
@@ -125,6 +125,7 @@ async function change(
   const dryRun = flags.isSet('dry-run')
   const result = await call({ ...options, dryRun }).catch(async (error: unknown) => {
     if (hasCode(error, 'ERR_PENDING')) await save()
+    else if (invocation.signal.aborted && hasSubmitted(invocation)) await save().catch(() => undefined)
     throw error
   })
   if (result.changes.length === 0 || dryRun) return 0

@@ -87,9 +87,7 @@ const actions: Readonly<Record<PreviewItem['consequence'], string>> = {
 }
 
 function differenceText({ changes }: ConfigPreview): string {
-  // Install media have a delay of their own, which no node of a cluster heeds.
-  const shown = changes.filter(({ key }) => key !== 'muster.bootstrap.delay')
-  const lines = shown.flatMap(({ key, from, to }) => [
+  const lines = changes.flatMap(({ key, from, to }) => [
     `${key}:`,
     ...(from === undefined ? [] : [`  - ${valueText(from)}`]),
     ...(to === undefined ? [] : [`  + ${valueText(to)}`]),

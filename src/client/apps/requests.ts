@@ -93,6 +93,24 @@ export async function removeApp(session: Session, name: string, options: AppChan
     : submit(session, name, sign(name, { kind: 'remove' }, current), options)
 }
 
+/** Applies what runs once more, without its delegation to this key. Returns the names of those applications. */
+export async function endDelegations(session: Session, releaseKey: string): Promise<readonly string[]> {
+  const delegated = (await listApps(session)).items.filter((each) => each.releaseKey === releaseKey)
+  for (const { name } of delegated) {
+    const current = await existing(session, name, {})
+    const release = (current.running ?? current.wanted)?.release
+    if (release === undefined) continue
+    const sign = await signerOf(session, { backup: false })
+    const kept = { keepsValues: true, values: {}, secrets: '', secretsKey: '' }
+    const action = { kind: 'apply', release, delegation: null, mayDowngrade: true, ...kept } as const
+    await submit(session, name, sign(name, action, current), {}).catch((error: unknown) => {
+      // The request is in force, however the application fares.
+      if (!hasCode(error, 'ERR_APP_FAILED')) throw error
+    })
+  }
+  return delegated.map(({ name }) => name)
+}
+
 /** Uploads those releases in a directory that a restored site names: a backup contains none. */
 export async function supplyReleases(session: Session, directory: string): Promise<void> {
   const files = (await namesIn(directory)).filter((name) => name.endsWith('.app'))

@@ -37,6 +37,7 @@ export async function rememberCluster(
   if (cluster === before || !/^[\da-f]+$/.test(cluster)) return
   try {
     await site.changeSettings({ network: networkOfFolder(site), cluster })
+    await noteBootstrapRight(site)
   } catch {
     return
   }
@@ -46,10 +47,25 @@ export async function rememberCluster(
   print(`The site ${name} is the cluster ${cluster.slice(0, 8)}, and this folder stays with it.`)
 }
 
+/** Has site.yaml say whether its machines only join, because people also copy that file to machines themselves. */
+export async function noteBootstrapRight(site: SiteFolder): Promise<void> {
+  const { joinOnly, withoutJoinDelay } = await import('../../config/new-machine.ts')
+  const change = hasCluster(site) ? joinOnly : withoutJoinDelay
+  await site.locked(async () => {
+    for (const file of ['config', 'configCopy'] as const) {
+      const text = orElse(() => site.text(layout[file]), undefined)
+      // An unfinished edit stays as it is.
+      const changed = text && orElse(() => change(text), text)
+      if (changed && changed !== text) await site.write(file, changed)
+    }
+  })
+}
+
 /** Also lets the configuration keep a token of another network. */
 export async function forgetCluster(site: SiteFolder): Promise<void> {
   await site.changeSettings({ network: undefined, cluster: undefined })
   await rm(site.path('nodes'), { force: true })
+  await noteBootstrapRight(site)
   const { vault } = site.local()
   const token = ownConfig(site)?.token
   const isOther = vault && token && networkOf(token) !== networkOf(vault.items['token']?.value ?? '')

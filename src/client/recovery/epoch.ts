@@ -300,10 +300,10 @@ async function followWithVolumes(
 ): Promise<RecoveryResult> {
   const result = await followRestore(session, begun, options)
   const lost = (options.lost ?? []).flatMap((word) => matching(word, begun.items).map(({ name }) => name))
-  await recoverVolumes(session, lost, options, supply)
+  const areBack = await recoverVolumes(session, lost, options, supply)
   if (options.releases !== undefined)
     await (await import('../apps/requests.ts')).supplyReleases(session, options.releases)
-  return result
+  return areBack ? result : { ...result, lacksVolumes: true }
 }
 
 /** Waits until the API of the new epoch is ready. */

@@ -84,7 +84,7 @@ it.each([{ isForced: true }, { from: 'h3', signer: { id: '', state: 'unreachable
 
 it('recover rewinds no volume whose later data may be on a node that is only off', async () => {
   const { session, warnings } = await newSession({}, { backup, absent: ['h3'] })
-  for (const lost of [[], ['h3']]) await recoverVolumes(session, lost, {})
+  for (const lost of [[], ['h3']]) expect(await recoverVolumes(session, lost, {})).toBe(false)
   expect(warnings).toEqual([
     expect.stringMatching(/retries\. shop\/db has moved on .* h3/),
     expect.stringContaining('gets the backup'),

@@ -244,6 +244,7 @@ export class Coordinator implements Controller {
       ...(wanted && { settings: settingsDigest(wanted) }),
       isRollback: record.isRollback,
       channel: delegation?.channel ?? '',
+      ...(delegation && !lapse && { releaseKey: delegation.key }),
       lacking: lacking.map((node) => node.name),
       notes: notes.flatMap((note) => (note ? clipped(note) : [])).slice(0, appLimits.notes),
     }
