@@ -134,6 +134,23 @@ scenario('the holder is banned', async () => {
   await expect.poll(keepalivedOfWorker, patience).toBe('inactive')
 })
 
+scenario("a removed operator's copies of the folder's keys sign nothing for the site", async () => {
+  await muster('app apply out/ledger-2.0.0.app --delegate')
+  await muster(
+    'rollout delegate --repository oci:registry.example.com/shop/os --verify-key secrets/image.key',
+  )
+  await muster('key new ~/colleague.key; muster operator add ~/colleague.key')
+  const trusting = async (): Promise<readonly string[]> =>
+    (await muster('app status -o json; muster rollout status -o json')).match(
+      /"(releaseKey|isDelegated)"/g,
+    ) ?? []
+  expect(await trusting()).toHaveLength(2)
+  process.stdout.write(`${await muster('operator remove ~/colleague.key')}\n`)
+  await muster(`wait applications --timeout ${300 * timeFactor}`)
+  expect(await trusting()).toEqual([])
+  await checkName(owner.lab)
+})
+
 async function install(): Promise<void> {
   await owner.install()
   await owner.buildBase('1.0.0')

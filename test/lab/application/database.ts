@@ -242,6 +242,11 @@ export async function startDatabase(lab: Lab): Promise<void> {
       JSON.stringify({ apiVersion: 'v1', kind: 'List', items }),
     ),
   )
+  // Its claim could be deleted from the first row on.
+  assert.match(
+    await succeed(lab, ['kubectl', 'get', 'pv', '-o', 'yaml']),
+    /provisioned-by: muster\/local-path/,
+  )
   await eventually(
     lab,
     () => 'the volume is not listed',

@@ -26,12 +26,13 @@ export function secondCluster(): void {
   const inFolder = (lab: Lab, script: string, code = 0): Promise<string> =>
     laptop.run(lab, `cd shop; ${script}`, code)
   const ofIso = (): string => String(openMedia(join(laptop.home, 'shop/out/muster.iso')).read('config.yaml'))
+  const ofFolder = (): string => readFileSync(join(laptop.home, 'shop/site.yaml'), 'utf8')
   const expired = (): string => ofIso().replace(/until: [\d-]+/, 'until: 2020-01-01')
   const server = (): string | undefined =>
     /server: .*/.exec(readFileSync(join(laptop.home, '.kube/config'), 'utf8'))?.[0]
 
   scenario(
-    'of two machines that boot away from the site, only that from a fresh copy of the first ISO bootstraps',
+    'of two machines that boot away from the site, that from a fresh copy of the first ISO bootstraps, and that with site.yaml waits',
     async (lab) => {
       laptop.installBundle(bundle)
       await laptop.downloadBase('1.0.0')
@@ -46,7 +47,7 @@ export function secondCluster(): void {
       await lab.start('h1')
       expect(await inFolder(lab, 'muster kubeconfig --wait')).toContain('stays with it')
       expect(await countOn(join(laptop.home, 'shop/out/muster.iso'))).toBe(usedUp)
-      configure(lab, 'h3', expired())
+      configure(lab, 'h3', ofFolder())
       for (const host of ['h2', 'h3']) await lab.exec(host, ['nft', apart])
       await Promise.all(['h2', 'h3'].map((host) => lab.start(host)))
       await settled(lab, ['h2'], 1)
@@ -98,6 +99,7 @@ export function secondCluster(): void {
       expect(await inFolder(lab, 'muster token rotate', 1)).toContain('ERR_SITE_STRANGER')
       expect(await inFolder(lab, 'muster start', 1)).toContain('forget-cluster')
       expect(await inFolder(lab, 'muster site forget-cluster; muster start')).toContain('1 machine may')
+      expect(ofFolder()).not.toContain('delay')
       const { clusterId } = (await settled(lab, ['h1'], 1)).get('h1')!.plan!
       await inFolder(lab, 'muster restore site.age --yes')
       expect(await inFolder(lab, 'cat muster-site.json; muster get nodes')).toContain(clusterId)
