@@ -83,7 +83,9 @@ function encode(
     const { piece, bytes } = input as ChunkUpload
     return ['POST', path.replace('{piece}', piece), bytes]
   }
-  if (route === 'POST /v1/backups/import' || route === 'POST /v1/volumes/import/file') {
+  if (
+    ['POST /v1/backups/import', 'POST /v1/volumes/import/file', 'POST /v1/volumes/errand'].includes(route)
+  ) {
     const { parts, ...query } = input as BackupUpload
     return [
       'POST',

@@ -57,6 +57,8 @@ import type {
   VolumeList,
 } from './site-resources.ts'
 import type {
+  ComputerVisit,
+  ErrandResult,
   OtherStorageList,
   OutdatedVolumes,
   SignedVolumeCommand,
@@ -163,6 +165,10 @@ export interface Routes {
   'POST /v1/volumes/import': Call<VolumeImportResource, VolumeImport>
   /** Uploads a file that the node has asked for. The id and the name are the query; the body is the raw file. */
   'POST /v1/volumes/import/file': Call<Resource<'ImportedFile'>, VolumeFileUpload>
+  /** Sends errands until the client hangs up. The first line shows that it has begun. */
+  'POST /v1/volumes/visit': Stream<VolumeEvent, ComputerVisit>
+  /** Answers an errand. The ticket and the outcome are the query. */
+  'POST /v1/volumes/errand': Call<Resource<'ErrandReceipt'>, ErrandResult>
   /** The latest certified plan. 404 if there is none yet. */
   'GET /v1/plan': Call<PlanResource>
   /** Why a node has its role and addresses. 404 if there is no plan yet. */

@@ -191,10 +191,36 @@ export interface VolumeFileUpload extends VolumeQuery {
   readonly parts: AsyncIterable<Uint8Array>
 }
 
+/** A command on an operator's computer that offers a single machine its copies of repositories. */
+export interface ComputerVisit {
+  /** The absolute path of `volumes` there; empty if the command names none. */
+  readonly directory: string
+  readonly takesCopies: boolean
+}
+
+/** What the node asks of that computer: this file of a repository or, without a name, to complete its copy. */
+export interface VolumeErrand extends VolumeQuery {
+  readonly kind: 'Errand'
+  readonly ticket: string
+  readonly claim: string
+  readonly name: string
+  /** Where the computer has last had the copy. */
+  readonly directory: string
+}
+
+/** The body is the file, the name of the copy's list, or the reason of a failure. */
+export interface ErrandResult {
+  readonly ticket: string
+  /** `done`, `lacking` or `failed`. */
+  readonly outcome: string
+  readonly parts: AsyncIterable<Uint8Array>
+}
+
 /** A line of a long request about volumes. `Data` continues the file of that name, in base64. */
 export type VolumeEvent<Result = null> =
   | { readonly kind: 'Waiting'; readonly message: string }
   | { readonly kind: 'Data'; readonly name: string; readonly data: string }
+  | VolumeErrand
   | { readonly kind: 'Done'; readonly result: Result }
   | { readonly kind: 'Heartbeat' }
   | ErrorResource

@@ -556,20 +556,23 @@ export class MusterClient {
 
   /** Moves volumes and their pods to another node. From a dead one, it needs `confirm`. */
   async moveVolumes(claims: readonly string[], options: VolumeOptions = {}): Promise<VolumeResult> {
-    const { changeVolumes } = await import('./volume-data.ts')
-    return changeVolumes(this.#session(options), 'move', claims, options)
+    const { changeVolumes, withErrands } = await import('./volume-data.ts')
+    const session = this.#session(options)
+    return withErrands(session, () => changeVolumes(session, 'move', claims, options))
   }
 
   /** Restores volumes from their backups, and sets aside what that replaces. Needs `confirm`. */
   async restoreVolumes(claims: readonly string[], options: VolumeOptions = {}): Promise<VolumeResult> {
-    const { changeVolumes } = await import('./volume-data.ts')
-    return changeVolumes(this.#session(options), 'restore', claims, options)
+    const { changeVolumes, withErrands } = await import('./volume-data.ts')
+    const session = this.#session(options)
+    return withErrands(session, () => changeVolumes(session, 'restore', claims, options))
   }
 
   /** Restores a backup into a new directory on this computer, which needs restic. */
   async saveVolume(claim: string, path: string, options: VolumeOptions = {}): Promise<VolumeBackup> {
-    const { saveVolume } = await import('./volume-data.ts')
-    return saveVolume(this.#session(options), claim, path, options)
+    const { saveVolume, withErrands } = await import('./volume-data.ts')
+    const session = this.#session(options)
+    return withErrands(session, () => saveVolume(session, claim, path, options))
   }
 
   /** Deletes the data of a claim that is set aside. Needs `confirm`, and `acceptLoss` unless what replaced it is protected. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { mkdir, rm } from 'node:fs/promises'
-import { basename, dirname, join, resolve } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { callRoute } from '../api/call.ts'
 import type { VolumeList } from '../api/site-resources.ts'
 import type { VolumeBackup } from '../api/volume-resources.ts'
@@ -15,6 +15,7 @@ import { namesIn, readIfThere } from '../system/files.ts'
 import { sha256 } from '../system/sha256.ts'
 import type { Session } from './session.ts'
 import { request } from './volume-data.ts'
+import { copyPath, runErrands, uploadSilenceMs } from './volume-errands.ts'
 
 // The encrypted backups of volumes on an operator's computer. They lie beside a backup file as they do at an off-site target:
 // in volumes/NAMESPACE_CLAIM/REPOSITORY.
@@ -23,8 +24,6 @@ import { request } from './volume-data.ts'
 const attemptsMax = 3
 /** So many fit into a request, and stand for 800 GB. Any further files are fetched again. */
 const haveMax = 50_000
-/** The node syncs each file, and may be taking a backup. */
-const silenceMs = 600_000
 
 /** A backup in the repository at `path`, whose catalog is `signed`. */
 interface SavedBackup extends Pick<VolumeBackup, 'claim' | 'volume' | 'directory' | 'takenAt' | 'order'> {
@@ -47,7 +46,8 @@ export async function fetchVolumes(
   file: string,
   isFresh: boolean,
 ): Promise<readonly VolumeBackup[]> {
-  const { items, hasBackups } = await session.call('GET /v1/volumes')
+  const list = await session.call('GET /v1/volumes')
+  const { items, hasBackups } = list
   const left = items.filter(
     ({ state, protection }) => state === 'available' && (!hasBackups || protection === 'unsupported'),
   )
@@ -59,6 +59,11 @@ export async function fetchVolumes(
   if (!hasBackups || items.length === left.length) return []
   const fetched: VolumeBackup[] = []
   const faults = new Map<string, string>()
+  const intact = new Set<string>()
+  using _ = await runErrands(session, list, {
+    directory: volumesBeside(file),
+    complete: async (path, id) => (await fetchRepository(session, path, id, intact)).at(-1) ?? '',
+  })
   // The earlier backups are still worth saving.
   if (isFresh)
     await request(session, 'POST /v1/volumes/backups', {}).catch((error: unknown) => {
@@ -71,7 +76,7 @@ export async function fetchVolumes(
   )
   for (const { claim, backup, isReleased } of wanted)
     try {
-      if (backup) fetched.push(await fetchWithRetries(session, volumesBeside(file), backup))
+      if (backup) fetched.push(await fetchWithRetries(session, volumesBeside(file), backup, intact))
       else if (!isReleased) faults.set(claim, 'no reachable node has a backup')
     } catch (error) {
       if (hasCode(error, 'ERR_USAGE')) {
@@ -88,14 +93,20 @@ export async function fetchVolumes(
   })
 }
 
-async function fetchWithRetries(session: Session, top: string, backup: VolumeBackup): Promise<VolumeBackup> {
+async function fetchWithRetries(
+  session: Session,
+  top: string,
+  backup: VolumeBackup,
+  intact: Set<string>,
+): Promise<VolumeBackup> {
   const { claim, repository: id, snapshot } = backup
-  if (!/^[a-z0-9-]+\/[a-z0-9.-]+$/.test(claim) || !/^[0-9a-f]{32}$/.test(id)) throw invalid('name')
-  const path = resolve(top, claim.replace('/', '_'), id)
+  const path = copyPath(top, claim, id)
+  if (path === undefined) throw invalid('name')
   session.emit({ type: 'backup-progress', message: `downloading the backups of ${claim}` })
   for (let attempt = 1; ; attempt++)
     try {
-      if (!(await fetchRepository(session, path, id)).includes(`snapshots/${snapshot}`)) throw invalid('list')
+      if (!(await fetchRepository(session, path, id, intact)).includes(`snapshots/${snapshot}`))
+        throw invalid('list')
       break
     } catch (error) {
       if (attempt === attemptsMax || !hasCode(error, 'ERR_VOLUME')) throw error
@@ -107,12 +118,23 @@ async function fetchWithRetries(session: Session, top: string, backup: VolumeBac
   return backup
 }
 
-/** Nothing is deleted before the new catalog is there, so an interrupted copy still has its earlier backups. */
-async function fetchRepository(session: Session, path: string, id: string): Promise<readonly string[]> {
+/**
+ * Nothing is deleted before the new catalog is there, so an interrupted copy still has its earlier backups.
+ * @param intact the paths that this command has checked already
+ */
+async function fetchRepository(
+  session: Session,
+  path: string,
+  id: string,
+  intact: Set<string>,
+): Promise<readonly string[]> {
   const before = await filesIn(path)
   const have: string[] = []
   for (const name of before.slice(0, haveMax))
-    if (await isIntact(join(path, name), session.signal)) have.push(basename(name).slice(0, 16))
+    if (intact.has(join(path, name)) || (await isIntact(join(path, name), session.signal))) {
+      intact.add(join(path, name))
+      have.push(basename(name).slice(0, 16))
+    }
   await write(join(path, '.gitignore'), Buffer.from('*\n'))
   let open: { readonly name: string; readonly parts: Buffer[] } | undefined
   const close = async (): Promise<void> => {
@@ -238,7 +260,7 @@ function backupsIn(signed: string): readonly Omit<SavedBackup, 'path' | 'signed'
 }
 
 async function upload({ socket, signal }: Session, { path, signed }: SavedBackup): Promise<void> {
-  const options = { signal, timeoutMs: silenceMs }
+  const options = { signal, timeoutMs: uploadSilenceMs }
   // The node asks for the list of files, then for those, and then for none.
   for (let round = 0; round < 3; round++) {
     const { id, missing } = await callRoute(socket, 'POST /v1/volumes/import', { catalog: signed }, options)

@@ -28,6 +28,7 @@ import { reviewText } from './recovery/review.ts'
 import { namedNode } from './review.ts'
 import type { Session } from './session.ts'
 import type { VolumeOptions, VolumeResult } from './types.ts'
+import { runErrands } from './volume-errands.ts'
 import { requireAccepted } from './volume-loss.ts'
 import { requireLevel } from './site-level.ts'
 
@@ -142,16 +143,28 @@ export async function changeVolumes(
   return result
 }
 
+/** The copies of repositories that this computer has in a directory. */
+export interface VolumeSupply {
+  readonly directory: string
+  /** Brings the site the backups that it lacks. */
+  readonly upload: (list: VolumeList) => Promise<void>
+}
+
+/** Runs a command that may need packs from this computer. */
+export async function withErrands<T>(session: Session, work: () => Promise<T>): Promise<T> {
+  using _ = await runErrands(session, await session.call('GET /v1/volumes'))
+  return await work()
+}
+
 /**
  * After etcd was restored: gives every volume its current data. One that fails is a warning, and its pods wait. Returns whether
  * none has.
- * @param supply brings the site the backups that it lacks
  */
 export async function recoverVolumes(
   session: Session,
   lost: readonly string[],
   { credentials, backupKey }: VolumeOptions,
-  supply: (list: VolumeList) => Promise<void> = async () => undefined,
+  supply?: VolumeSupply,
 ): Promise<boolean> {
   const read = (): Promise<VolumeList | undefined> =>
     session.call('GET /v1/volumes').catch(() => {
@@ -174,7 +187,8 @@ export async function recoverVolumes(
   if (!list?.hasBackups)
     return isListed && list.items.every(({ state }) => state !== 'stranded' && state !== 'missing')
   let areBack = isListed
-  await supply(list)
+  using _ = await runErrands(session, list, supply)
+  await supply?.upload(list)
   const gone = new Set([
     nowhere,
     ...lost,

@@ -1,7 +1,7 @@
 // Proves that a volume which takes 60% of its disk is backed up, and comes back on a disk of the same size. Needs root.
 import { createHash, randomBytes } from 'node:crypto'
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect } from 'vitest'
 import type { VolumeItem, VolumeList } from '../../src/api/site-resources.ts'
 import { defaultStorage, storeDirectory } from '../../src/core/model/volumes.ts'
@@ -17,10 +17,11 @@ import { createVolumeSite } from './support/volumes.ts'
 const [diskMegabytes, photos, photoBytes] = [400, 12, 20 * 2 ** 20]
 
 describe.each([
-  ['other nodes', 3],
-  ['an off-site directory', 1],
-])('with %s', (_, nodes) => {
-  const name = `large-${nodes}`
+  ['nodes', 3],
+  ['directory', 1],
+  ['computer', 1],
+])('with its backups on: %s', (place, nodes) => {
+  const name = `large-${place}`
   const scenario = inOrder()
   let lab: Lab
   let dismiss = (): void => undefined
@@ -57,26 +58,77 @@ for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path";
       .reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256'))
       .digest('hex')
 
+  const saved = (): string => join(lab.state.directory, 'laptop/site.age')
+  const fetch = (): Promise<string> =>
+    database.succeed(lab, ['muster', 'backup', 'create', saved(), '--force'])
+  const packs = (): string[] => globSync(join(dirname(saved()), 'volumes/*/*/data/*/*'))
+  const fill = async (): Promise<void> => {
+    await settled(lab, database.hostsOn(lab), nodes)
+    for (const host of database.hostsOn(lab)) await shrink(host)
+    await database.startDatabase(lab)
+    for (const file of await files()) writeFileSync(file, randomBytes(photoBytes))
+  }
+
   beforeAll(async () => {
     dismiss = reapAfterThisProcess(labHome.directoryOf(name))
-    lab = await createVolumeSite(name, nodes, realK3s, '  backup: {directory: /share}\n')
+    lab = await createVolumeSite(
+      name,
+      nodes,
+      realK3s,
+      place === 'computer' ? '' : '  backup: {directory: /share}\n',
+    )
   })
   afterAll(async () => {
     await lab?.down()
     dismiss()
   })
 
+  if (place === 'computer') {
+    scenario(
+      '`backup create` saves it, later backups build on that, and a lost copy is made again',
+      async () => {
+        await fill()
+        await expect(database.backUp(lab)).rejects.toThrow('muster backup create')
+        mkdirSync(dirname(saved()))
+        await fetch()
+        rmSync(join(dirname(saved()), 'volumes'), { recursive: true })
+        await fetch()
+        const before = packs()
+        writeFileSync((await files())[0]!, randomBytes(photoBytes))
+        written = await digest()
+        await database.backUp(lab)
+        await fetch()
+        expect(packs()).toEqual(expect.arrayContaining(before))
+        expect(packs().length).toBeLessThan(1.5 * before.length)
+      },
+    )
+
+    scenario('it is restored in place', async () => {
+      for (const file of await files()) rmSync(file)
+      await database.keepsRows(lab, () => database.signed(lab, 'volume', 'restore', database.claim))
+      expect(await digest()).toBe(written)
+      await fetch()
+    })
+
+    scenario('it comes back on a new disk of the same size', async () => {
+      await lab.cutPower('h1')
+      await lab.wipe('h1')
+      await settled(lab, ['h1'], 1)
+      await shrink('h1')
+      await database.keepsRows(lab, () => database.signed(lab, 'restore', saved()))
+      expect(await digest()).toBe(written)
+    })
+    return
+  }
+
   scenario('it is backed up, and again after a change', async () => {
-    await settled(lab, database.hostsOn(lab), nodes)
-    for (const host of database.hostsOn(lab)) await shrink(host)
-    await database.startDatabase(lab)
-    for (const file of await files()) writeFileSync(file, randomBytes(photoBytes))
+    await fill()
     await database.backUp(lab)
     writeFileSync((await files())[0]!, randomBytes(photoBytes))
     written = await digest()
     const { places } = await database.backUp(lab)
     const others = database.hostsOn(lab).filter((host) => host !== database.databaseHost(lab))
-    expect(places.filter((place) => place !== 'directory')).toEqual(others)
+    expect(places.filter((one) => one !== 'directory')).toEqual(others)
     expect((await volume()).protection).toBe(nodes > 1 ? 'protected' : 'local')
   })
 

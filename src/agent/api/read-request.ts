@@ -117,6 +117,15 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
       name: searchParams.get('name') ?? '',
       parts: partsOf(incoming),
     }),
+    'POST /v1/volumes/visit': json(
+      z.strictObject({ directory: z.string().max(4_096), takesCopies: z.boolean() }),
+      '{"directory": "/home/me/volumes", "takesCopies": true}',
+    ),
+    'POST /v1/volumes/errand': (incoming, { searchParams }) => ({
+      ticket: searchParams.get('ticket') ?? '',
+      outcome: searchParams.get('outcome') ?? '',
+      parts: partsOf(incoming),
+    }),
     'POST /v1/backups/receipt': json(
       z.strictObject({ id: z.string().regex(/^[\da-f]{64}$/), path: savedPath }),
       '{"id": "<hex>", "path": "/home/me/site.age"}',

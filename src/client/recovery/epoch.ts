@@ -1,5 +1,4 @@
 import type { RecoveryNode, RecoveryResource, StatusResource } from '../../api/resources.ts'
-import type { VolumeList } from '../../api/site-resources.ts'
 import type { NodeId } from '../../core/model/ids.ts'
 import { sortedIds } from '../../core/model/ids.ts'
 import type { EtcdSource } from '../../core/model/statement.ts'
@@ -10,8 +9,8 @@ import { rotateToken } from '../access.ts'
 import { findBackup, listBackups, type OpenedBackup, openBackup, uploadBackup } from '../backups.ts'
 import type { Session } from '../session.ts'
 import type { RecoverOptions, RecoveryResult, RekeyOptions, RestoreOptions, WaitOptions } from '../types.ts'
-import { supplyVolumes } from '../volume-copies.ts'
-import { recoverVolumes } from '../volume-data.ts'
+import { supplyVolumes, volumesBeside } from '../volume-copies.ts'
+import { recoverVolumes, type VolumeSupply } from '../volume-data.ts'
 import { waitFor } from '../wait.ts'
 import { checkFit, mayHaveReplacedKeys } from './fit.ts'
 import { type Submitted, submitIntent } from './intent.ts'
@@ -56,8 +55,10 @@ export async function restore(
   await untilBootstrapped(session, path, options)
   const site = await readSite(session).catch(options.backupKey === undefined ? explainOtherKey : undefined)
   const running = runningRestore(site)
-  const supply = (list: VolumeList): Promise<void> =>
-    supplyVolumes(session, { path, manifest: backup.manifest }, list)
+  const supply: VolumeSupply = {
+    directory: volumesBeside(path),
+    upload: (list) => supplyVolumes(session, { path, manifest: backup.manifest }, list),
+  }
   if (running?.backup === backup.id && (running.newKeys || options.rekey !== true))
     return followWithVolumes(session, site, options, supply)
   checkLost(site, options.lost ?? [])
@@ -296,7 +297,7 @@ async function followWithVolumes(
   session: Session,
   begun: RecoveryResource,
   options: RestoreOptions,
-  supply?: (list: VolumeList) => Promise<void>,
+  supply?: VolumeSupply,
 ): Promise<RecoveryResult> {
   const result = await followRestore(session, begun, options)
   const lost = (options.lost ?? []).flatMap((word) => matching(word, begun.items).map(({ name }) => name))

@@ -244,6 +244,14 @@ export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | '
         kind: 'VolumeImport',
         ...(await (await load()).imports.offer(catalog).catch(explain)),
       }),
+      'POST /v1/volumes/visit': (visit, response) =>
+        stream(response, ({ computer }, { signal, report }, send) =>
+          computer.attend({ ...visit, send, signal }, () => report('waiting for errands')),
+        ),
+      'POST /v1/volumes/errand': async (result) => {
+        await (await load()).computer.answer(result)
+        return { apiVersion, kind: 'ErrandReceipt' }
+      },
       'POST /v1/volumes/import/file': async (upload) => {
         try {
           await (await load()).imports.receive(upload)

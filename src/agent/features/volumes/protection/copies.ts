@@ -104,7 +104,9 @@ export class Copies {
         if (copy === undefined) throw new Error(fault || 'it is not off-site either')
         yield* copy.source(name)
       }
+    const own = parts.store.find(catalog.id)
     return [
+      ...(own?.notes.onComputer ? [parts.computer.sourceOf(own)] : []),
       ...parts.peers.all
         .filter(({ id, isConnected }) => isConnected && id !== parts.self)
         .toSorted((a, b) => Number(b.id === catalog.owner) - Number(a.id === catalog.owner))

@@ -25,6 +25,7 @@ import { type Controller, Wakeup } from '../../../runtime/controller.ts'
 import type { Context } from '../../../runtime/feature.ts'
 import { type Evacuator, failure, type Fault, faultOf, Locks, spaceAt, type Work } from '../work.ts'
 import { backupsIn, requireCatalog } from './catalog.ts'
+import { Computer } from './computer.ts'
 import { Copies } from './copies.ts'
 import { Departure } from './departure.ts'
 import { Directories } from './directories.ts'
@@ -90,6 +91,7 @@ export async function startProtection(
     directories,
     lastOrders: new JsonCache(inState('volume-orders.json')),
     laterData,
+    computer: new Computer(),
     locks: new Locks(),
     precedence: new Precedence(context.time),
   })
@@ -102,6 +104,7 @@ export class Protection {
   readonly responders: Responders
   readonly controllers: readonly Controller[]
   readonly imports: Imports
+  readonly computer: Computer
   readonly #parts: Parts
   readonly #copies: Copies
   readonly #presented = new Memo<readonly VolumeItem[]>()
@@ -117,6 +120,7 @@ export class Protection {
     const copies = (this.#copies = new Copies(parts))
     const surveyor = (this.#surveyor = new Surveyor(parts))
     this.imports = new Imports(parts)
+    this.computer = parts.computer
     this.#holdings = new Holdings(parts)
     const taker = new Taker(parts, copies, new Orders(parts, surveyor), new Spill(parts, copies, surveyor))
     const schedule = (this.#schedule = new Schedule({ ...parts, taker, copies, surveyor }))
@@ -415,7 +419,8 @@ export class Protection {
               serial: one.catalog.serial,
               offsite: this.#copies.offsiteOf(one),
               // Neither counts as a copy.
-              isDamaged: one.notes.isDamaged || one.notes.isSlim,
+              isDamaged:
+                one.notes.isDamaged || (one.notes.isSlim && !(one.notes.onComputer && this.computer.isThere)),
               isSlim: !one.notes.isDamaged && one.notes.isSlim,
               isImported: one.notes.isImported,
             }

@@ -6,6 +6,7 @@ import type { Audit } from '../../../operations/audit.ts'
 import type { OperationBoard } from '../../../operations/board.ts'
 import type { Uses } from '../../../runtime/feature.ts'
 import type { Locks } from '../work.ts'
+import type { Computer } from './computer.ts'
 import type { Directories } from './directories.ts'
 import type { LaterData } from './later-data.ts'
 import type { Peers } from './peers.ts'
@@ -35,6 +36,12 @@ export interface Parts
   /** The `order` of each volume's last backup here. It is in the agent's state, and so outlives the repositories. */
   readonly lastOrders: JsonCache<Readonly<Record<string, number>>>
   readonly laterData: LaterData
+  readonly computer: Computer
   readonly board: OperationBoard
   readonly audit: Audit
+}
+
+/** Whether an operator's computer is the only other place for backups. */
+export function isSolitary({ peers, targets }: Parts): boolean {
+  return peers.all.length === 1 && targets().length === 0
 }

@@ -38,6 +38,8 @@ export interface Notes {
   readonly isImported?: boolean
   /** Packs that the catalog names may be only elsewhere, so this is no copy. */
   readonly isSlim?: boolean
+  /** The directory on an operator's computer that has those packs. */
+  readonly onComputer?: string
   /** restic may have replaced files that the catalog names. */
   readonly isPruning?: boolean
   readonly prunedAt?: number

@@ -2,7 +2,7 @@ import type { AbsentPacks, LocalVolume } from '../../../../core/model/volumes.ts
 import { failure, Locks, type Work } from '../work.ts'
 import { absentPacks } from './absent-packs.ts'
 import type { Copies } from './copies.ts'
-import type { Parts } from './parts.ts'
+import { isSolitary, type Parts } from './parts.ts'
 import { bytesOf, isPack, type Repository } from './repository.ts'
 import { noRoom } from './store.ts'
 import type { Survey, Surveyor } from './survey.ts'
@@ -30,6 +30,7 @@ export class Spill {
   ): Promise<boolean> {
     const { targets, tools, directories, self } = this.#parts
     if (targets().length > 0) return true
+    if (isSolitary(this.#parts)) return this.#parts.computer.takesCopies
     const { nodes, copies } = await this.#surveyor.take()
     const others = nodes.filter(({ id, isLeaving }) => id !== self && !isLeaving)
     if (others.length === 0) return false
@@ -72,6 +73,10 @@ export class Spill {
 
   /** A node serves the packs to all other places later. An off-site target may not be readable, so each needs them now. */
   async #place(repository: Repository, survey: Survey, work: Work): Promise<void> {
+    if (isSolitary(this.#parts)) {
+      if (await this.#parts.computer.copy(repository)) return
+      throw failure('the copy on your computer is incomplete', 'Run the command again.')
+    }
     const ofPeers = await this.#copies.spread(repository.catalog!, survey, work)
     if (this.#copies.isHeld(repository)) return
     const hasTargets = this.#parts.targets().length > 0

@@ -16,7 +16,7 @@ import type { Copies } from './copies.ts'
 import { Hooks } from './hooks.ts'
 import type { Taken } from './messages.ts'
 import type { Orders } from './orders.ts'
-import type { Parts } from './parts.ts'
+import { isSolitary, type Parts } from './parts.ts'
 import { Passes, type Purpose, writebackSeconds } from './passes.ts'
 import { isLostFile, type Repository } from './repository.ts'
 import type { Spill } from './spill.ts'
@@ -91,12 +91,15 @@ export class Taker {
     } catch (error) {
       // A move sends the files straight to its target instead.
       const isBackup = purpose === 'scheduled' || purpose === 'requested'
-      if (
-        !isBackup ||
-        !isOutOfRoom(faultOf(error)) ||
-        !(await this.#spill.isPossible(volumes, (name) => this.current(name)?.id))
-      )
-        throw error
+      const fault = faultOf(error)
+      if (!isBackup || !isOutOfRoom(fault)) throw error
+      if (!(await this.#spill.isPossible(volumes, (name) => this.current(name)?.id)))
+        throw isSolitary(this.#parts)
+          ? failure(
+              fault.detail,
+              'Run `muster backup create FILE` on your computer, which needs no room on the node.',
+            )
+          : error
       return this.#take(volumes, purpose, work, true)
     }
   }
@@ -225,8 +228,7 @@ export class Taker {
   async #usable(volume: string, work: Work): Promise<Repository | undefined> {
     const repository = this.current(volume)
     if (repository === undefined) return undefined
-    const { peers, targets } = this.#parts
-    if (repository.notes.isSlim && peers.all.length === 1 && targets().length === 0) {
+    if (repository.notes.isSlim && isSolitary(this.#parts) && !(await this.#mayBeOnComputer(repository))) {
       await this.abandon(repository, failure('the places that had its data are gone'))
       return undefined
     }
@@ -245,6 +247,15 @@ export class Taker {
       else throw error
     }
     return this.current(volume)
+  }
+
+  /** Only a command on that computer can tell. */
+  async #mayBeOnComputer(repository: Repository): Promise<boolean> {
+    const { computer } = this.#parts
+    return (
+      repository.notes.onComputer !== undefined &&
+      (!computer.takesCopies || (await computer.copy(repository)))
+    )
   }
 
   /**
