@@ -128,6 +128,9 @@ export class Agent {
     return { ...this.#components.node.view(), now: this.#components.time.now() }
   }
 
+  /** What the last probe of the state directory has found, while the core had nothing to write. */
+  probeFailure: string | undefined
+
   /** Why the state directory cannot be written; undefined if it can. */
   get storeFailure(): string | undefined {
     return this.#storeFailure

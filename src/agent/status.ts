@@ -42,7 +42,9 @@ export function agentStatus(context: Context, features: readonly Feature[], log:
     clock: context.time.wallMs() / 1_000,
     bootstrapInToken: token.bootstrap !== undefined,
     storeFailure:
-      agent.storeFailure ?? (agent.blockedMs >= hungWriteMs ? 'A write to the disk hangs.' : undefined),
+      agent.storeFailure ??
+      agent.probeFailure ??
+      (agent.blockedMs >= hungWriteMs ? 'A write to the disk hangs.' : undefined),
     nextCallInMs: network.nextCallInMs(),
     dials: network.peers(),
     namedPeers: [...config.discovery.staticPeers, ...splitRelays(token.bootstrapPeers).peers],
@@ -59,7 +61,7 @@ export function agentStatus(context: Context, features: readonly Feature[], log:
 export function nodeStatus(view: NodeView, surroundings: StatusSurroundings, log: ConditionLog): NodeStatus {
   const { storeFailure } = surroundings
   const status = buildStatus(statusInput(view, surroundings), log)
-  const hint = 'Free up disk space or repair the disk. This node stays offline until it can write.'
+  const hint = 'Free up disk space or repair the disk. This node cannot work until it can write.'
   const writable =
     storeFailure === undefined
       ? draft('StateWritable', 'true', 'Written', 'The state directory is writable.')

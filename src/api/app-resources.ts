@@ -43,6 +43,8 @@ export interface AppItem {
   readonly channel: string
   /** The public key whose releases the site takes by itself, from a channel or a stick. */
   readonly releaseKey?: string | undefined
+  /** The Deployments, StatefulSets and DaemonSets with which it has passed its last check. */
+  readonly workloads?: readonly string[] | undefined
   /** Online nodes that lack its images. */
   readonly lacking: readonly string[]
   /** Sentences about the channel, the backups before the last change, and what was kept. */

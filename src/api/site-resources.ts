@@ -324,6 +324,8 @@ export interface VolumeItem {
   /** What it takes on its disk, and whether that is more than 85% full. */
   readonly bytes?: number | undefined
   readonly isFilling?: boolean | undefined
+  /** Its disk cannot be written. Only its own node knows that. */
+  readonly isReadOnly?: true
 }
 
 /** The local volumes of all nodes. */

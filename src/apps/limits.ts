@@ -10,6 +10,8 @@ export const appLimits = {
   /** Helm keeps the chart and its manifests in one Secret too. */
   chartBytes: 1_000_000,
   messageLength: 1_000,
+  /** Those of an application whose deletion is noticed. */
+  workloads: 100,
   notes: 12,
   /** Lines of a diff for one object: the schema of a CRD has thousands of fields. */
   diffFields: 50,

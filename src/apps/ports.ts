@@ -25,6 +25,8 @@ export interface Ledger {
 export interface Health {
   /** The workloads that are not ready, and the LoadBalancer Services that nobody can reach. */
   readonly unready: readonly string[]
+  /** All its workloads. */
+  readonly present?: readonly string[]
   /** By pod. */
   readonly restarts: Readonly<Record<string, number>>
   /** Why a Service is among the unready. */

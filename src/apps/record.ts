@@ -53,6 +53,8 @@ export interface AppRecord {
   readonly touched: readonly TouchedPart[]
   /** What the change to the running version has taken over, for its rollback. Absent before 0.5.0. */
   readonly takenOver?: readonly TouchedPart[]
+  /** The workloads with which the last change has passed its check. Absent before 0.6.0. */
+  readonly workloads?: readonly string[]
   /** A release with `rollback: false` has failed. Until a change succeeds, none is rolled back automatically. */
   readonly isIrreversible: boolean
   /** How often the current step has begun. */

@@ -110,17 +110,18 @@ async function stopTrusting(
   kinds: readonly string[],
 ): Promise<void> {
   const { stderr } = invocation.terminal
+  const { oldKeysOf } = await import('../client/folder/keys.ts')
   const [client, options] = [await clientOf(invocation), optionsOf(invocation)]
-  const keyOf = (file: 'imageKey' | 'releaseKey'): string =>
-    keyInHex(createPublicKey(readFileSync(site.path(file))))
+  const keysOf = (file: 'imageKey' | 'releaseKey'): readonly string[] =>
+    [site.path(file), ...oldKeysOf(site, file)].map((path) => keyInHex(createPublicKey(readFileSync(path))))
   const channel = kinds.includes('image') ? (await client.rolloutStatus(options)).channel : undefined
-  if (channel !== undefined && channel.key === keyOf('imageKey')) {
+  if (channel !== undefined && keysOf('imageKey').includes(channel.key)) {
     await client.abortRollout(options)
     stderr.write(
       `The site no longer follows ${channel.reference}. Follow it again after \`muster site upgrade\`.\n`,
     )
   }
-  const apps = kinds.includes('release') ? await client.endDelegations(keyOf('releaseKey'), options) : []
+  const apps = kinds.includes('release') ? await client.endDelegations(keysOf('releaseKey'), options) : []
   for (const name of apps)
     stderr.write(`${name} takes no release from a channel or a stick until the next \`muster app apply\`.\n`)
 }

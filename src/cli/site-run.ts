@@ -41,7 +41,7 @@ export async function runInSite(typed: Invocation, site: SiteFolder, run: Run): 
     if (isAboutAgent && command.removesKeys) await noteChange(invocation, site)
     try {
       const code = await run(invocation)
-      if (command.replacesCluster && code === 0) await followCluster(invocation, site)
+      if (command.replacesCluster && (code === 0 || code === 3)) await followCluster(invocation, site)
       return code
     } finally {
       if (isAboutAgent && site.existing('pending') !== undefined) await updateSite(invocation, site)

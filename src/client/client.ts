@@ -673,10 +673,10 @@ export class MusterClient {
     return rollBackApp(this.#session(options), name, options)
   }
 
-  /** Has the site take no more releases of this key (in hex) from a channel or a stick. Returns the applications that did. */
-  async endDelegations(releaseKey: string, options?: RequestOptions): Promise<readonly string[]> {
+  /** Has the site take no more releases of these keys (in hex) from a channel or a stick. Returns the applications that did. */
+  async endDelegations(releaseKeys: readonly string[], options?: RequestOptions): Promise<readonly string[]> {
     const { endDelegations } = await import('./apps/requests.ts')
-    return endDelegations(this.#session(options), releaseKey)
+    return endDelegations(this.#session(options), releaseKeys)
   }
 
   /** Uninstalls an application, and keeps its volumes. */

@@ -171,22 +171,32 @@ export async function recoverVolumes(
       session.signal.throwIfAborted()
       return undefined
     })
-  const list = await session.poll(
-    read,
-    (one) => one !== undefined && (!one.hasBackups || one.source === 'cluster'),
-    listMs,
-  )
-  const isListed = list !== undefined && (!list.hasBackups || list.source === 'cluster')
-  if (!isListed)
+  const list = await session.poll(read, (one) => one?.source === 'cluster', listMs)
+  if (list?.source !== 'cluster') {
     session.warn('volumes-unknown', 'this node cannot list the volumes yet: check `muster volume list`')
-  else if (!list.hasBackups && list.items.length > 0)
+    return false
+  }
+  const isSaved = ({ protection }: VolumeItem): boolean =>
+    list.hasBackups === true && protection !== 'unsupported'
+  const used = list.items.filter(
+    ({ claim, state, isReleased }) =>
+      !isReleased && claim !== '' && state !== 'set-aside' && state !== 'orphaned',
+  )
+  const without = used.filter(
+    (one) => !isSaved(one) && (one.state !== 'available' || lost.includes(one.node)),
+  )
+  for (const { claim, node } of without)
+    session.warn(
+      'volumes-stranded',
+      `the volume ${claim} was on ${node}, and is not back: muster has no backups of it, so its pods wait`,
+    )
+  if (!list.hasBackups && list.items.length > 0)
     session.warn(
       'volumes-unknown',
       'no volume was restored, because this node lacks restic or has volume backups off: check `muster volume list`',
     )
-  if (!list?.hasBackups)
-    return isListed && list.items.every(({ state }) => state !== 'stranded' && state !== 'missing')
-  let areBack = isListed
+  let areBack = without.length === 0
+  if (!list.hasBackups) return areBack
   using _ = await runErrands(session, list, supply)
   await supply?.upload(list)
   const gone = new Set([
@@ -206,15 +216,7 @@ export async function recoverVolumes(
     const awaited = absent.filter((node) => !gone.has(node))
     if (awaited.length > 0) throw new Error(absentText(claim, awaited))
   }
-  for (const { claim, state, protection, isReleased } of list.items) {
-    if (
-      isReleased ||
-      protection === 'unsupported' ||
-      state === 'set-aside' ||
-      state === 'orphaned' ||
-      claim === ''
-    )
-      continue
+  for (const { claim } of used.filter(isSaved)) {
     try {
       const result = await changeVolumes(session, 'recover', [claim], { credentials, backupKey }, requireLoss)
       if (result.node !== '') session.emit({ type: 'recovering', message: resultText(result) })

@@ -1,5 +1,6 @@
-import { type Document, isMap, parseAllDocuments, parseDocument } from 'yaml'
+import { type Document, isMap, isScalar, parseAllDocuments, parseDocument } from 'yaml'
 import { canonicalJson } from '../core/model/json.ts'
+import { joinDelay } from './join-delay.ts'
 import { joinOnlyMs } from '../core/model/limits.ts'
 import type { AgentConfig } from './agent-config.ts'
 import { tokenKeys } from './read.ts'
@@ -12,8 +13,6 @@ export interface NewMachine {
   readonly isJoining: boolean
 }
 
-/** A machine that cannot hear its cluster must not bootstrap another. Every release reads this, and waits for ten years. */
-const joinDelay = '87600h'
 export const joinDelayMs: number = durationMs(joinDelay)
 
 const untilKey = 'muster.bootstrap.until'
@@ -84,9 +83,33 @@ export function withSettings(
   return documents.map((document) => document.toString({ lineWidth: 0 })).join('')
 }
 
-/** A valid file for machines that only join. */
+const formerDelay = /^ Machines only join\. Before, it was (\w+)\.$/
+
+/** A valid file for machines that only join. A comment keeps the owner's delay. */
 export function joinOnly(text: string): string {
-  return withSettings(text, { 'muster.bootstrap.delay': joinDelay })
+  const path = ['muster', 'bootstrap', 'delay']
+  const documents = parseAllDocuments(text, { schema: 'failsafe' })
+  const last = documents.findLast(({ contents }) => isMap(contents))
+  const before = last?.getIn(path)
+  if (last === undefined || before === joinDelay) return text
+  setIn(last, path, joinDelay)
+  const node = last.getIn(path, true)
+  if (isScalar(node) && typeof before === 'string')
+    node.comment = ` Machines only join. Before, it was ${before}.`
+  return documents.map((document) => document.toString({ lineWidth: 0 })).join('')
+}
+
+/** Undoes `joinOnly`. */
+export function withOwnDelay(text: string): string {
+  const documents = parseAllDocuments(text, { schema: 'failsafe' })
+  for (const document of documents) {
+    const node = document.getIn(['muster', 'bootstrap', 'delay'], true)
+    const before = isScalar(node) ? formerDelay.exec(node.comment ?? '')?.[1] : undefined
+    if (!isScalar(node) || before === undefined) continue
+    Object.assign(node, { value: before, comment: undefined })
+    return documents.map((each) => each.toString({ lineWidth: 0 })).join('')
+  }
+  return withoutKey(text, 'delay', (value) => value === joinDelay || value === formerJoinDelay)
 }
 
 /** A file for the first machines of a site. */
@@ -105,9 +128,7 @@ function dayOf(ms: number): string {
 
 /** The file of install media for a new site, whose machines have no cluster to wait for. */
 export function withoutJoinDelay(text: string): string {
-  return withoutLastDay(
-    withoutKey(text, 'delay', (value) => value === joinDelay || value === formerJoinDelay),
-  )
+  return withoutLastDay(withOwnDelay(text))
 }
 
 export function withoutLastDay(text: string): string {

@@ -53,8 +53,8 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   VolumesProtected: { ...warning('VolumeBackupFailed', 'site'), isSymptom: true },
   VolumesAvailable: {
     ...critical('VolumeUnavailable', 'site'),
-    local: ['VolumeDataMissing', 'VolumesOrphaned'],
-    urgent: ['VolumesUnreachable'],
+    local: ['VolumeDataMissing', 'VolumesOrphaned', 'VolumesReadOnly'],
+    urgent: ['VolumesUnreachable', 'VolumesReadOnly'],
     isSymptom: true,
   },
   K3sDiskSpace: critical('DiskFull', 'node'),

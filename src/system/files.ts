@@ -9,7 +9,7 @@ import {
   rmSync,
   statSync,
 } from 'node:fs'
-import { chmod, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
+import { chmod, mkdir, open, readdir, rename, rm, stat, utimes } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 
@@ -173,4 +173,18 @@ export async function readPart(path: string, offset: number, length: number): Pr
   await using file = await open(path, 'r')
   const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, offset)
   return buffer.subarray(0, bytesRead)
+}
+
+/** Why the file system of a directory takes no writes at all; undefined if it does, or if the directory is missing. */
+export async function writeFailureOf(directory: string): Promise<string | undefined> {
+  try {
+    const { atime, mtime } = await stat(directory)
+    await utimes(directory, atime, mtime)
+    return undefined
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    return code === 'EROFS' || code === 'EIO'
+      ? `Cannot write ${directory}: the disk is read-only or fails (${code}).`
+      : undefined
+  }
 }

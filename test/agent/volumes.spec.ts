@@ -106,7 +106,11 @@ it.each([
 it('names the volume of a dead node and the command at once, unless its machine still runs', async () => {
   const { world, listOn } = newSite()
   Object.assign(world, { dead: 'h2', now: 30_000 })
-  const items = (await listOn('h1')()).map((item) => ({ ...item, protection: 'protected' as const }))
+  const items = (await listOn('h1')()).map((item) => ({
+    ...item,
+    protection: 'protected' as const,
+    backup: {} as never,
+  }))
   expect(volumesAvailable(items)).toMatchObject({
     ...naming('VolumesUnreachable'),
     hint: expect.stringMatching(/^[^`]*`muster volume move shop\/db`[^`]*$/),

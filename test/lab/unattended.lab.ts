@@ -151,6 +151,13 @@ scenario("a removed operator's copies of the folder's keys sign nothing for the 
   await checkName(owner.lab)
 })
 
+scenario('an application whose Deployment was deleted is not called ready', async () => {
+  await owner.on('h1', 'kubectl -n ledger delete deploy/ledger')
+  await expect
+    .poll(() => muster('app status 2>&1 || echo exit $?'), patience)
+    .toMatch(/ledger \(deleted\)[^]*exit 1$/)
+})
+
 async function install(): Promise<void> {
   await owner.install()
   await owner.buildBase('1.0.0')

@@ -8,7 +8,7 @@ import {
   type LocalVolume,
   type OtherStorage,
 } from '../../core/model/volumes.ts'
-import { exists, namesIn } from '../../system/files.ts'
+import { exists, namesIn, writeFailureOf } from '../../system/files.ts'
 import type { KubeApi } from './kube-api.ts'
 import { type KubeObject, listAll } from './kube-objects.ts'
 import type { K3sLayout } from './layout.ts'
@@ -17,6 +17,7 @@ import type { K3sLayout } from './layout.ts'
 export interface DiskFindings {
   readonly missing: readonly LocalVolume[]
   readonly orphaned: readonly LocalVolume[]
+  readonly readOnly?: readonly LocalVolume[]
 }
 
 export interface Requirement {
@@ -211,7 +212,10 @@ export class Volumes {
             createdAt: 0,
           })
       }
-    return { missing, orphaned }
+    const readOnly: LocalVolume[] = []
+    for (const volume of provisioned.filter((one) => one.node === node))
+      if ((await writeFailureOf(dirname(onDisk(volume.path)))) !== undefined) readOnly.push(volume)
+    return { missing, orphaned, readOnly }
   }
 
   async #annotated(volumes: readonly LocalVolume[]): Promise<readonly LocalVolume[] | undefined> {

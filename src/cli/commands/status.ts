@@ -55,8 +55,10 @@ async function why(invocation: Invocation): Promise<void> {
   const [client, format, options] = [await clientOf(invocation), formatOf(invocation), optionsOf(invocation)]
   const line = (text: string): string => `${folded(text, terminal.stdout.columns, 2)}\n`
   const answer = await client.why(options)
-  if (format === 'json' || format === 'yaml') return printResource(terminal, format, answer, () => '')
   const items = isAboutSite(invocation) ? await withOtherNodes(invocation, answer.items) : answer.items
+  // A program looks for the node's own line that all is well.
+  const resource = items[0]?.startsWith('Nothing: ') ? answer : { ...answer, items }
+  if (format === 'json' || format === 'yaml') return printResource(terminal, format, resource, () => '')
   for (const item of items) terminal.stdout.write(line(asTyped(invocation, item)))
   const signal = AbortSignal.any([invocation.signal, AbortSignal.timeout(operationsMs)])
   const running = await client.operations({ signal }).catch(() => undefined)

@@ -93,22 +93,38 @@ export async function removeApp(session: Session, name: string, options: AppChan
     : submit(session, name, sign(name, { kind: 'remove' }, current), options)
 }
 
-/** Applies what runs once more, without its delegation to this key. Returns the names of those applications. */
-export async function endDelegations(session: Session, releaseKey: string): Promise<readonly string[]> {
-  const delegated = (await listApps(session)).items.filter((each) => each.releaseKey === releaseKey)
-  for (const { name } of delegated) {
-    const current = await existing(session, name, {})
-    const release = (current.running ?? current.wanted)?.release
-    if (release === undefined) continue
+/**
+ * Applies what runs once more, without its delegation to one of these keys. Returns the names of those applications. Throws
+ * ERR_APP_REFUSED for one that has failed, because only its owner can choose a version.
+ */
+export async function endDelegations(
+  session: Session,
+  releaseKeys: readonly string[],
+): Promise<readonly string[]> {
+  await follow(session, '', {}, () => true)
+  const isDelegated = (item: AppItem | undefined): boolean => releaseKeys.includes(item?.releaseKey ?? '')
+  const names = (await listApps(session)).items.filter(isDelegated).map(({ name }) => name)
+  const failed: string[] = []
+  for (const name of names) {
+    const current = await follow(session, name, {}, (each) => each === undefined || isFinal(each.step))
+    if (!isDelegated(current)) continue
+    if (current?.step !== 'running' || current.running === null) {
+      failed.push(name)
+      continue
+    }
     const sign = await signerOf(session, { backup: false })
-    const kept = { keepsValues: true, values: {}, secrets: '', secretsKey: '' }
-    const action = { kind: 'apply', release, delegation: null, mayDowngrade: true, ...kept } as const
+    const kept = { keepsValues: true, values: {}, secrets: '', secretsKey: '', mayDowngrade: false }
+    const action = { kind: 'apply', release: current.running.release, delegation: null, ...kept } as const
     await submit(session, name, sign(name, action, current), {}).catch((error: unknown) => {
       // The request is in force, however the application fares.
       if (!hasCode(error, 'ERR_APP_FAILED')) throw error
     })
   }
-  return delegated.map(({ name }) => name)
+  if (failed.length > 0)
+    throw refused(
+      `the last change of ${failed.join(', ')} has failed. Run \`muster app apply\` without --delegate and --follow`,
+    )
+  return names
 }
 
 /** Uploads those releases in a directory that a restored site names: a backup contains none. */

@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises'
 import { orElse } from '../../core/model/or-else.ts'
+import { joinDelay } from '../../config/join-delay.ts'
 import { MusterError } from '../../errors/index.ts'
 import { noteCount, usedUp } from '../../system/installed-count.ts'
 import { networkOf } from '../../os/site-config/later-token.ts'
@@ -34,7 +35,8 @@ export async function rememberCluster(
   print: (line: string) => void,
 ): Promise<void> {
   const { name, cluster: before } = site.settings()
-  if (cluster === before || !/^[\da-f]+$/.test(cluster)) return
+  if (!/^[\da-f]+$/.test(cluster)) return
+  if (cluster === before) return noteBootstrapRight(site).catch(() => undefined)
   try {
     await site.changeSettings({ network: networkOfFolder(site), cluster })
     await noteBootstrapRight(site)
@@ -49,8 +51,10 @@ export async function rememberCluster(
 
 /** Has site.yaml say whether its machines only join, because people also copy that file to machines themselves. */
 export async function noteBootstrapRight(site: SiteFolder): Promise<void> {
-  const { joinOnly, withoutJoinDelay } = await import('../../config/new-machine.ts')
-  const change = hasCluster(site) ? joinOnly : withoutJoinDelay
+  // Most commands find it marked, and start sooner without a parser.
+  if (hasCluster(site) && site.text(layout.config)?.includes(`delay: ${joinDelay}`)) return
+  const { joinOnly, withOwnDelay } = await import('../../config/new-machine.ts')
+  const change = hasCluster(site) ? joinOnly : withOwnDelay
   await site.locked(async () => {
     for (const file of ['config', 'configCopy'] as const) {
       const text = orElse(() => site.text(layout[file]), undefined)

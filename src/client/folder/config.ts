@@ -5,7 +5,7 @@ import type { ClusterSpec } from '../../core/model/spec.ts'
 import { parseVoucher, type SecretVoucher } from '../../core/token/voucher.ts'
 import { networkOf, withLaterToken, withValue } from '../../os/site-config/later-token.ts'
 import { readSavedText } from '../../system/saved-text.ts'
-import { networkOfFolder } from './cluster.ts'
+import { hasCluster, networkOfFolder } from './cluster.ts'
 import type { SiteFolder } from './site-folder.ts'
 import { type FolderConfig, parseFolderConfig, usableConfig } from './tokens.ts'
 
@@ -49,7 +49,9 @@ export async function saveSettings(
 export async function saveApplied(site: SiteFolder, text: string): Promise<boolean> {
   const [before, given] = [usableConfig(site), parseFolderConfig('', text)]
   if (given === undefined || !isTokenOf(site, given.token)) return false
-  const next = withNewerVoucher(site, withLaterToken(text, before.token))
+  const { joinOnly } = await import('../../config/new-machine.ts')
+  const current = withNewerVoucher(site, withLaterToken(text, before.token))
+  const next = hasCluster(site) ? joinOnly(current) : current
   const own = ownText(site)
   if (next !== own) {
     await site.write('configReplaced', own)

@@ -1220,7 +1220,11 @@ export const conditionCatalogue = {
   StateWritable: {
     meaning: 'Whether the agent can write its state directory.',
     cases: [
-      { status: 'true', reasons: ['Written'], cause: 'The last write succeeded.' },
+      {
+        status: 'true',
+        reasons: ['Written'],
+        cause: 'The last write succeeded. An idle node tries one every 20 seconds.',
+      },
       {
         status: 'false',
         reasons: ['CannotWrite'],
@@ -1578,6 +1582,12 @@ export const conditionCatalogue = {
         cause:
           "A volume's node is no longer in the cluster, or is dead. If only its agent seems dead, this waits for `dead_after`.",
         action: 'Bring the node back, or run `muster volume move CLAIM` to go on from its last backup.',
+      },
+      {
+        status: 'false',
+        reasons: ['VolumesReadOnly'],
+        cause: "The disk of one of this node's volumes has turned read-only, or fails.",
+        action: 'See `dmesg` on that node, and repair or replace the disk.',
       },
       {
         status: 'false',

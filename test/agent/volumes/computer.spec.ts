@@ -32,7 +32,13 @@ async function newSite() {
   const base = { ...catalogOf(node, 0), config: sha256('config') }
   const store = new RepositoryStore({ root: newRoot(), settings: { keepFree: 0 }, now: () => 0 } as never)
   await store.load()
-  const imports = new Imports({ store, crypto: node.crypto, locks: new Locks(), ...work } as never)
+  const imports = new Imports({
+    computer: { isThere: false },
+    store,
+    crypto: node.crypto,
+    locks: new Locks(),
+    ...work,
+  } as never)
   const world = { sent: [] as string[], receipts: 0, warnings: [] as string[], rename: (one: string) => one }
   const backUp = async (text: string): Promise<void> => {
     const id = sha256(`of ${text}`)

@@ -1,8 +1,10 @@
+import { expect } from 'vitest'
 import { address4Of } from '../../../src/lab/addresses.ts'
 import { switchOf } from '../../../src/lab/hosts.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
 import { runInside } from '../../../src/lab/namespaces.ts'
 import { hostOf } from '../../../src/lab/state.ts'
+import { timeFactor } from '../../support/time-factor.ts'
 import { pathOn, setOffset } from '../support/faked-clocks.ts'
 
 /** How `muster why` blames each cause. A line that matches one which the fault does not list is false. */
@@ -115,7 +117,10 @@ export const faults: readonly Fault[] = [
     inject: async ({ lab, inFolder }, host) => {
       const state = pathOn(lab, host, 'var/lib/muster')
       await shell(lab, host, `mount --bind ${state} ${state}; mount -o remount,bind,ro ${state}`)
-      // It notices when it has a plan to save.
+      await expect
+        .poll(() => inFolder('why'), { timeout: 60_000 * timeFactor, interval: 5_000 })
+        .toMatch(causes.disk)
+      // With a plan to save, it also stalls.
       await inFolder('spec set timers.dead_after=6m')
     },
     repair: ({ lab }, host) => shell(lab, host, `umount -l ${pathOn(lab, host, 'var/lib/muster')}`),

@@ -99,7 +99,7 @@ export function secondCluster(): void {
       expect(await inFolder(lab, 'muster token rotate', 1)).toContain('ERR_SITE_STRANGER')
       expect(await inFolder(lab, 'muster start', 1)).toContain('forget-cluster')
       expect(await inFolder(lab, 'muster site forget-cluster; muster start')).toContain('1 machine may')
-      expect(ofFolder()).not.toContain('delay')
+      expect(ofFolder()).toContain('delay: 1s')
       const { clusterId } = (await settled(lab, ['h1'], 1)).get('h1')!.plan!
       await inFolder(lab, 'muster restore site.age --yes')
       expect(await inFolder(lab, 'cat muster-site.json; muster get nodes')).toContain(clusterId)

@@ -27,6 +27,10 @@ const imagesTaint = { key: 'muster/awaiting-images', effect: 'NoSchedule' }
 /** The replicas of one workload usually fail alike. */
 const faultsMax = 2
 
+function nameOf({ kind, metadata }: Workload): string {
+  return `${kind} ${metadata.name}`
+}
+
 function within(namespace: string | undefined, resource: string): string {
   return `/api/v1/namespaces/${namespace}/${resource}`
 }
@@ -94,9 +98,10 @@ export class KubeWorkloads implements Workloads {
             (each) =>
               (waiting.includes(each) && !isAvailableWithout(absent, each, all)) || isOnlyOn(off, each, own),
           )
-          .map(({ kind, metadata }) => `${kind} ${metadata.name}`),
+          .map(nameOf),
         ...services.map(({ name }) => `Service ${name}`),
       ],
+      present: workloads.map(nameOf),
       restarts: Object.fromEntries(own.map((pod) => [pod.metadata.name, restartsOf(pod)])),
       blocker: services[0]?.why,
     }

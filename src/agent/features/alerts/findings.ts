@@ -42,11 +42,12 @@ export function findingsIn(site: SiteResource, rebooting: ReadonlySet<string>): 
   ]
   const isDisturbed = rebooting.size > 0 || all.some(({ rule }) => rule === quorumLost)
   const isPlanned = rebooting.size > 0 && absent.every(({ nodeId, voter }) => !voter || rebooting.has(nodeId))
+  const isOnlyReboot = rebooting.size > 0 && absent.every(({ nodeId }) => rebooting.has(nodeId))
   const isExplained = ({ rule, problem }: Found): boolean =>
     rule === quorumLost
       ? isPlanned
       : rebooting.has(problem.nodeId) ||
-        (rule.isSymptom === true && (isUrgent(problem) ? rebooting.size > 0 : isDisturbed))
+        (rule.isSymptom === true && (isUrgent(problem) ? isOnlyReboot : isDisturbed))
   const isOver = ({ name, nodeId }: Problem, firedAgoMs: number): boolean => {
     // A condition shows only its worst reason.
     if (all.some(({ problem }) => problem.name === name && problem.nodeId === nodeId)) return false

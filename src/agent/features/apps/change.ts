@@ -199,8 +199,10 @@ export class Change {
     const startedAt = time.now()
     const dropped = this.#record.installed.filter((name) => !parts.some((part) => part.name === name))
     const seen = new Map<string, number>()
+    let checked: readonly string[] = []
     for (let readySince = startedAt; names.length > 0; await this.#pause()) {
-      const { unready, restarts, blocker } = await workloads.health(namespace, names, dropped)
+      const { unready, present = [], restarts, blocker } = await workloads.health(namespace, names, dropped)
+      checked = present.slice(0, appLimits.workloads)
       const message = blocker === undefined ? watching(settleSeconds) : `Waiting, because ${blocker}.`
       if (message !== this.#record.message) await this.#save({ message })
       for (const [pod, count] of Object.entries(restarts)) {
@@ -214,7 +216,7 @@ export class Change {
         throw refused(blocker ?? `${listed(unready)} did not stay ready`)
     }
     for (const { name, isTested } of parts) if (isTested) await (await this.#helm(id)).test(name)
-    await this.#enter('pruning')
+    await this.#enter('pruning', { workloads: checked })
   }
 
   /** Uninstalls the parts that the release has dropped. Only now, because that cannot be rolled back. */

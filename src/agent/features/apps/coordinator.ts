@@ -245,6 +245,7 @@ export class Coordinator implements Controller {
       isRollback: record.isRollback,
       channel: delegation?.channel ?? '',
       ...(delegation && !lapse && { releaseKey: delegation.key }),
+      ...(record.workloads && step === 'running' && { workloads: record.workloads }),
       lacking: lacking.map((node) => node.name),
       notes: notes.flatMap((note) => (note ? clipped(note) : [])).slice(0, appLimits.notes),
     }

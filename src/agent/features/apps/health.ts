@@ -26,18 +26,24 @@ export function checkHealth(
   items: readonly AppItem[],
   off: readonly string[] = [],
 ): Promise<readonly AppHealth[]> {
-  const check = async (name: string, release: string): Promise<AppHealth> => {
+  const check = async (
+    name: string,
+    release: string,
+    expected: readonly string[] = [],
+  ): Promise<AppHealth> => {
     const { namespace, parts } = await library.index(release)
     const awaited = parts.flatMap((part) => (part.skipsWait ? [] : part.name))
-    const { unready, restarts } = await workloads.health(namespace, awaited, [], off)
-    const fault = unready.length === 0 ? undefined : unreadyText(name, unready)
+    const { unready, present = expected, restarts } = await workloads.health(namespace, awaited, [], off)
+    const deleted = expected.flatMap((each) => (present.includes(each) ? [] : `${each} (deleted)`))
+    const fault =
+      unready.length + deleted.length === 0 ? undefined : unreadyText(name, [...deleted, ...unready])
     return { name, restarts, fault }
   }
   return Promise.all(
-    items.flatMap(({ name, running, step }) =>
+    items.flatMap(({ name, running, step, workloads: expected }) =>
       running === null || isChanging(step)
         ? []
-        : within(time, patienceMs, check(name, running.release)).then(
+        : within(time, patienceMs, check(name, running.release, expected)).then(
             (health) => health ?? unchecked(name, 'Kubernetes is not responding'),
             (error: unknown) => unchecked(name, causeOf(error)),
           ),

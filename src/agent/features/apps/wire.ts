@@ -76,6 +76,11 @@ export const itemsCodec: Codec<readonly AppItem[]> = list(
     settings: { read: (value, path) => (value === undefined ? undefined : hashCodec.read(value, path)) },
     isRollback: boolean,
     channel: message,
+    releaseKey: { read: (value, path) => (value === undefined ? undefined : message.read(value, path)) },
+    workloads: {
+      read: (value, path) =>
+        value === undefined ? undefined : list(message, appLimits.workloads).read(value, path),
+    },
     lacking: list(message, membersMax),
     notes: list(message, appLimits.notes),
   }),

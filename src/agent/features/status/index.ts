@@ -1,7 +1,9 @@
 import type { ServerResponse } from 'node:http'
+import { join } from 'node:path'
 import { apiVersion, type StatusResource } from '../../../api/resources.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
 import { why } from '../../../core/status/why.ts'
+import { writeFailureOf } from '../../../system/files.ts'
 import { later } from '../../../system/time.ts'
 import { presentConditions, presentStatus } from '../../api/present.ts'
 import { openLines } from '../../api/respond.ts'
@@ -53,6 +55,13 @@ export function statusFeature(
         everyMs: 5_000,
         pausesFirst: true,
         reconcile: () => waits.observe(latest ?? status()),
+      },
+      {
+        name: 'disk-probe',
+        everyMs: 20_000,
+        pausesFirst: true,
+        reconcile: async () =>
+          void (agent.probeFailure = await writeFailureOf(join(context.root, context.config.stateDirectory))),
       },
       ...(notifier.isActive ? [watchdog(context)] : []),
     ],

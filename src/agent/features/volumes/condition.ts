@@ -9,7 +9,7 @@ import { draft } from '../../../core/status/condition-log.ts'
 import { counted, listed, rebootHint } from '../../../core/status/phrases.ts'
 import type { Fault } from './work.ts'
 
-/** What only this node can report comes first. */
+/** What only this node can report comes first, and then what has just happened. */
 const faults = [
   {
     state: 'missing',
@@ -24,6 +24,12 @@ const faults = [
     hint: 'Run `muster volume move CLAIM`. To go on with the data on that node instead, add `--from-node` with its id.',
   },
   {
+    state: 'unreachable',
+    reason: 'VolumesUnreachable',
+    text: 'unreachable',
+    hint: 'Bring the node back: pods that use its volumes cannot run elsewhere.',
+  },
+  {
     state: 'orphaned',
     reason: 'VolumesOrphaned',
     text: "on this node's disk that the cluster does not know",
@@ -35,18 +41,21 @@ const faults = [
     text: 'stranded outside the cluster',
     hint: 'Bring the node back, or delete the claim and its PersistentVolume to start empty.',
   },
-  {
-    state: 'unreachable',
-    reason: 'VolumesUnreachable',
-    text: 'unreachable',
-    hint: 'Bring the node back: pods that use its volumes cannot run elsewhere.',
-  },
 ] as const
 
 /** Undefined without local volumes. */
 export function volumesAvailable(all: readonly VolumeItem[], view?: NodeView): ConditionDraft | undefined {
   const items = all.filter(({ state }) => state !== 'set-aside')
   if (items.length === 0) return undefined
+  const locked = items
+    .filter(({ isReadOnly }) => isReadOnly)
+    .map(({ name, claim, node }) => `${claim || name} on ${node}`)
+  if (locked.length > 0) {
+    const message = `${counted(locked.length, 'volume')} on a disk that cannot be written: ${listed(locked)}.`
+    const hint =
+      'The kernel does that after errors: see `dmesg` on that node. Save what is left with `muster backup create FILE`, then repair the disk.'
+    return draft('VolumesAvailable', 'false', 'VolumesReadOnly', message, hint)
+  }
   const found = faults.flatMap((fault) => {
     const names = items
       .filter(({ state }) => state === fault.state)
@@ -70,7 +79,7 @@ export function volumesAvailable(all: readonly VolumeItem[], view?: NodeView): C
   const message = found.map(({ text }) => text).join(' ')
   if (first.state === 'unreachable') {
     const lost = items.filter(({ state }) => state === 'unreachable')
-    const hint = (view && waitingHint(lost, view)) ?? (saved ? moveHint(saved) : first.hint)
+    const hint = (view && waitingHint(lost, view)) ?? moveHint(lost) ?? first.hint
     return draft('VolumesAvailable', 'false', first.reason, message, hint)
   }
   const hint =
@@ -86,8 +95,16 @@ export function volumesAvailable(all: readonly VolumeItem[], view?: NodeView): C
   )
 }
 
-function moveHint({ claim, node }: VolumeItem): string {
-  return `Its pods are down until ${node} is back, which loses nothing. If ${node} stays off, run \`muster volume move ${claim}\`: they then start on another node, from the last backup.`
+/** A move takes along the other volumes of the same pods. Undefined if none has a backup. */
+function moveHint(lost: readonly VolumeItem[]): string | undefined {
+  const saved = lost.filter(({ backup, protection }) => backup !== undefined && protection !== 'off')
+  if (saved[0] === undefined) return undefined
+  const { node } = saved[0]
+  const commands = listed(
+    saved.map(({ claim }) => `\`muster volume move ${claim}\``),
+    3,
+  )
+  return `Its pods are down until ${node} is back, which loses nothing. If ${node} stays off, run ${commands}: they then start on another node, from the last backup.`
 }
 
 /** Why no volume should or can be moved now. */
@@ -101,7 +118,7 @@ function waitingHint(lost: readonly VolumeItem[], { chain, membership, now }: No
   return (
     rebootHint({ plan: chain.newest, view: membership, now }, owners) ??
     (online.length < majorityOf(servers.length)
-      ? `Its pods are down until the servers are back, which loses nothing. If they stay off, run \`muster recover --lost ${off.join(',')}\`: it also restores the volumes from their last backups.`
+      ? `This node reaches no majority of the servers, so they may still run without it: check that first. Only if they are permanently gone, run \`muster recover --lost ${off.join(',')}\`, which also restores the volumes.`
       : undefined)
   )
 }

@@ -71,7 +71,7 @@ export class VolumeInventory {
   }
 
   items(view: NodeView): readonly VolumeItem[] {
-    const { missing, orphaned } = this.#disk
+    const { missing, orphaned, readOnly = [] } = this.#disk
     const off = this.#known?.length ? offNodes(view, this.#init.dials ?? (() => [])) : []
     return [
       ...(this.#known ?? []).map(({ name, claim, node, path, createdAt, isReleased }): VolumeItem => ({
@@ -81,6 +81,7 @@ export class VolumeInventory {
         path,
         createdAt,
         ...(isReleased && { isReleased }),
+        ...(readOnly.some((one) => one.name === name) && { isReadOnly: true }),
         ...(missing.some((one) => one.name === name)
           ? { state: 'missing' }
           : stateOfNode(node, view, isReleased ? [] : off)),
@@ -119,11 +120,11 @@ export class VolumeInventory {
     return true
   }
 
-  #noteDisk({ missing, orphaned }: DiskFindings): void {
+  #noteDisk({ missing, orphaned, readOnly = [] }: DiskFindings): void {
     const now = this.#init.now()
     const since = (name: string): number => this.#differsSince.get(name) ?? now
     const isSettled = ({ name }: LocalVolume): boolean => now - since(name) >= settleMs
-    this.#disk = { missing: missing.filter(isSettled), orphaned: orphaned.filter(isSettled) }
+    this.#disk = { missing: missing.filter(isSettled), orphaned: orphaned.filter(isSettled), readOnly }
     this.#differsSince = new Map([...missing, ...orphaned].map(({ name }) => [name, since(name)]))
   }
 }
