@@ -59,10 +59,10 @@ export async function fetchVolumes(
   if (!hasBackups || items.length === left.length) return []
   const fetched: VolumeBackup[] = []
   const faults = new Map<string, string>()
-  const intact = new Set<string>()
+  const complete = copier(session)
   using _ = await runErrands(session, list, {
     directory: volumesBeside(file),
-    complete: async (path, id) => (await fetchRepository(session, path, id, intact)).at(-1) ?? '',
+    complete: async (path, id) => (await complete(path, id)).at(-1) ?? '',
   })
   // The earlier backups are still worth saving.
   if (isFresh)
@@ -76,7 +76,7 @@ export async function fetchVolumes(
   )
   for (const { claim, backup, isReleased } of wanted)
     try {
-      if (backup) fetched.push(await fetchWithRetries(session, volumesBeside(file), backup, intact))
+      if (backup) fetched.push(await fetchWithRetries(session, volumesBeside(file), backup, complete))
       else if (!isReleased) faults.set(claim, 'no reachable node has a backup')
     } catch (error) {
       if (hasCode(error, 'ERR_USAGE')) {
@@ -93,11 +93,24 @@ export async function fetchVolumes(
   })
 }
 
+type Copier = (path: string, id: string) => Promise<readonly string[]>
+
+/** One copy at a time: a scheduled backup may ask for one at any moment. */
+function copier(session: Session): Copier {
+  const intact = new Set<string>()
+  let last: Promise<unknown> = Promise.resolve()
+  return (path, id) => {
+    const names = last.then(() => fetchRepository(session, path, id, intact))
+    last = names.catch(() => undefined)
+    return names
+  }
+}
+
 async function fetchWithRetries(
   session: Session,
   top: string,
   backup: VolumeBackup,
-  intact: Set<string>,
+  complete: Copier,
 ): Promise<VolumeBackup> {
   const { claim, repository: id, snapshot } = backup
   const path = copyPath(top, claim, id)
@@ -105,8 +118,7 @@ async function fetchWithRetries(
   session.emit({ type: 'backup-progress', message: `downloading the backups of ${claim}` })
   for (let attempt = 1; ; attempt++)
     try {
-      if (!(await fetchRepository(session, path, id, intact)).includes(`snapshots/${snapshot}`))
-        throw invalid('list')
+      if (!(await complete(path, id)).includes(`snapshots/${snapshot}`)) throw invalid('list')
       break
     } catch (error) {
       if (attempt === attemptsMax || !hasCode(error, 'ERR_VOLUME')) throw error

@@ -42,9 +42,12 @@ export class VolumeInventory {
     const { glance, volumes, backups } = this.#init
     const { chain, membership } = glance()
     const own = chain.newest && assignmentOf(chain.newest.plan.body, membership.self)
-    if (own?.role !== 'control-plane' || backups() !== 'on' || this.#known === undefined) return
-    const known = new Set(this.#known.map(({ name }) => name))
-    if ((await volumes.unguarded()).some((name) => !known.has(name))) await this.current()
+    if (own?.role !== 'control-plane' || backups() !== 'on') return
+    const isDue = (name: string): boolean => {
+      const known = this.#known?.find((one) => one.name === name)
+      return known === undefined || guardChange(known, 'on') === true
+    }
+    if ((await volumes.unguarded()).some(isDue)) await this.current()
   }
 
   get known(): readonly LocalVolume[] | undefined {

@@ -59,10 +59,13 @@ export class Spill {
 
   /** Once its packs take half of what is free, it deletes those that another place has confirmed. */
   makeRoom(repository: Repository, work: Work): Promise<void> {
-    const { store, crypto } = this.#parts
+    const { store, crypto, computer } = this.#parts
     return this.#locks.hold([repository.id], work.signal, async () => {
       const bytes = bytesOf((await repository.present()).filter(([name]) => isPack(name)))
-      if (bytes === 0 || bytes < Math.min(batchBytesMax, await store.room('routine'))) return
+      const room = await store.room('routine')
+      if (bytes === 0 || bytes < Math.min(batchBytesMax, room)) return
+      // Until the next `backup create`, the changes stay here.
+      if (isSolitary(this.#parts) && !computer.takesCopies && room > 0) return
       const catalog = await repository.publishPacks(crypto)
       await this.#place(repository, this.#surveyor.last ?? (await this.#surveyor.take()), work)
       await repository.drop(
