@@ -1,6 +1,6 @@
 // Proves that a volume which takes 60% of its disk is backed up, and comes back on a disk of the same size. Needs root.
 import { createHash, randomBytes } from 'node:crypto'
-import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect } from 'vitest'
 import type { VolumeItem, VolumeList } from '../../src/api/site-resources.ts'
@@ -99,7 +99,8 @@ for path; do mkdir -p ".$path" "small$path"; mount --bind "small$path" ".$path";
         await database.backUp(lab)
         await fetch()
         expect(packs()).toEqual(expect.arrayContaining(before))
-        expect(packs().length).toBeLessThan(1.5 * before.length)
+        const added = packs().filter((pack) => !before.includes(pack))
+        expect(added.reduce((sum, pack) => sum + statSync(pack).size, 0)).toBeLessThan(2 * photoBytes)
       },
     )
 
