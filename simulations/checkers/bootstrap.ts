@@ -31,8 +31,14 @@ const rememberedMs = 300_000
 export function bootstrapChecker(world: () => World, violations: Violations): Watcher {
   /** By machine: identities that it had written down before this turn. */
   const known: (readonly string[])[] = []
-  /** By ballot: the terms of its charter. */
-  const charters = new Map<string, CharterTerms>()
+  /** By machine and ballot: the terms that it has offered or was offered. A liar offers several in one ballot. */
+  const charters = new Map<string, readonly CharterTerms[]>()
+  const noteTerms = ({ index }: Machine, message: Message): void => {
+    if ((message.kind !== 'prepare' && message.kind !== 'propose') || message.terms === null) return
+    const [key, { terms }] = [`${index} ${ballotKey(message.ballot)}`, message]
+    const before = charters.get(key) ?? []
+    if (!before.some((one) => sameData(one, terms))) charters.set(key, [...before, terms])
+  }
   /** By ballot: the spec of the charter that is proposed in it. */
   const specs = new Map<string, ClusterSpec>()
   /** By machine: which nodes and which machines, by number, have told it of which cluster since its start. */
@@ -55,7 +61,7 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
   const checkSend = (machine: Machine, message: Message): void => {
     if (message.kind === 'prepare' || message.kind === 'propose') {
       if (message.terms === null) return
-      charters.set(ballotKey(message.ballot), message.terms)
+      noteTerms(machine, message)
       if (message.kind === 'propose') specs.set(ballotKey(message.ballot), message.plan.body.spec)
     } else if ((message.kind === 'promise' || message.kind === 'accept') && message.generation === 0) {
       const violation =
@@ -67,13 +73,19 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
 
   /** Why this machine may not vote in a ballot for a charter; undefined: it may. */
   const voteViolation = (machine: Machine, ballot: Ballot): string | undefined => {
-    const site = world()
-    const { plan, identities, timeline } = site
+    const { plan, timeline } = world()
     if (isLive(plan, machine.index)) return 'votes as a live system'
     if (news.hasReached(machine, timeline.now))
       return 'votes for a charter after it was told of a certified plan'
+    const offered = charters.get(`${machine.index} ${ballotKey(ballot)}`) ?? [undefined]
+    const found = offered.map((terms) => termsViolation(machine, terms))
+    return found.includes(undefined) ? undefined : found[0]
+  }
+
+  const termsViolation = (machine: Machine, terms: CharterTerms | undefined): string | undefined => {
+    const site = world()
+    const { plan, identities } = site
     const own = site.bootstrapOf(machine.index)
-    const terms = charters.get(ballotKey(ballot))
     const [wanted, offered] = [own, terms?.setting ?? own].map(describeBootstrap)
     if (wanted !== offered) return `votes for a charter with ${offered}, and has ${wanted} itself`
     // A live system never votes, and does not count.
@@ -138,6 +150,7 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
         checkWritten(machine)
     },
     delivered: (_serial, from, to, message) => {
+      noteTerms(to, message)
       if (message.kind === 'accept' || (message.kind === 'promise' && message.accepted !== null))
         counting.add(to.index)
       if (message.kind === 'plan-announce' && isBelieved(from, to)) news.tell(to, world().timeline.now)

@@ -47,7 +47,8 @@ export function startNextImage(root: string): StartedImage {
 /** Chooses the boot entry as systemd-boot does, and counts its tries down. */
 export function takeNextEntry(root: string): { readonly uki: UkiFacts; readonly path: string } | undefined {
   const directory = join(root, systemPaths.esp, espPaths.entries)
-  const entries = readdirSync(directory).map((name): EntryFacts => {
+  const files = readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isFile())
+  const entries = files.map(({ name }): EntryFacts => {
     const bytes = readFileSync(join(directory, name))
     return { name, bytes: bytes.length, uki: readUki(bytes) }
   })
