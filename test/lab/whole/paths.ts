@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
-import { isSystemState } from '../../../src/core/model/volumes.ts'
+import { systemDirectory } from '../../../src/core/model/volumes.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import type { Owner } from './owner.ts'
 
 // Holds the admission of host paths against a reboot: a pod writes to every path of the OS that the API admits.
 
 const directories = `{ find / -maxdepth 3 \\( -path /proc -o -path /sys -o -path /dev -o -path '/usr/*/*' -o -path '/etc/*/*' \\) -prune -o -type d -print
-  findmnt -rno TARGET; } | grep -Ev '^/(proc|sys|run|dev)/|kubelet|[^[:alnum:]/._-]' | sort -u`
+  findmnt -rno TARGET; } | grep -Ev '^/(proc|sys|run|dev)(/|$)|kubelet|[^[:alnum:]/._-]' | sort -u`
 
 function podOf(name: string, paths: readonly string[], more: object, command?: string): object {
   const volumeMounts = paths.map((_, at) => ({ name: `v${at}`, mountPath: `/paths/${at}` }))
@@ -47,10 +47,11 @@ export async function writeEverywhere(owner: Owner, host: string): Promise<() =>
     .map((path) => `${path.replace(/\/$/, '')}/of-a-pod`)
   const trials = paths.flatMap((path, at) => [podOf(`p${at}`, [path], {}), volumeOf(`p${at}`, path)])
   const created = (await create(trials, '--dry-run=server')).split('\n')
-  // A pod may reach the system's own state, such as /tmp. No volume may be there.
+  // A pod may reach the system's own directories, such as /etc and /tmp. No volume may be there.
   const admitted = paths.filter(
     (path, at) =>
-      created.includes(`persistentvolume/p${at}`) || (created.includes(`pod/p${at}`) && !isSystemState(path)),
+      created.includes(`persistentvolume/p${at}`) ||
+      (created.includes(`pod/p${at}`) && !systemDirectory.test(path)),
   )
   assert.ok(
     admitted.includes('/var/lib/rancher/of-a-pod') && paths.includes('/var/lib/of-a-pod'),
@@ -77,7 +78,7 @@ export async function writeEverywhere(owner: Owner, host: string): Promise<() =>
   return async () => {
     const lost = await owner.on(
       host,
-      `for path in ${writable.join(' ')}; do rm $path/mark 2>/dev/null && rmdir $path || echo $path; done`,
+      `for path in ${writable.join(' ')}; do grep -qs kept $path/mark || echo $path; done; rm -rf ${writable.join(' ')}`,
     )
     process.stdout.write(`A pod has written to ${writable.length} of ${paths.length} paths.\n`)
     assert.equal(lost, '')
