@@ -91,7 +91,8 @@ Pass the next \`muster iso\` the flags of the last one: the folder remembers the
 
 const nextSteps = {
   image: 'Run `muster site upgrade`. The nodes trust the previous key until they run that image.',
-  release: 'Build your releases again, and apply them. A delegation to the previous key lasts until then.',
+  release:
+    'Build your releases again, and apply them. If the site still delegates to the previous key, that lasts until then.',
   apps: 'If the previous key was stolen, change the secrets too. Then run `muster app apply` and `muster iso`.',
 } as const
 

@@ -135,7 +135,7 @@ scenario('the holder is banned', async () => {
 })
 
 scenario("a removed operator's copies of the folder's keys sign nothing for the site", async () => {
-  await muster('app apply out/ledger-1.0.0.app --delegate --force')
+  await muster('app apply out/ledger-1.0.0.app --delegate')
   await muster(
     'rollout delegate --repository oci:registry.example.com/shop/os --verify-key secrets/image.key',
   )
