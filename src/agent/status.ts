@@ -92,14 +92,18 @@ function identityDoubt({ quarantine, consensus }: NodeView): StatusInput['quaran
   }
 }
 
+/** A busy node may count as dead for some seconds, and its cluster is still there. */
+const forkOutlivesMs = 30_000
+
 /** Another cluster or epoch that still has live nodes, or a conflicting plan of this one. */
 function forkOf(view: NodeView): StatusInput['fork'] {
   const { forks, membership, chain } = view
   const ours = chain.newest?.plan.header.clusterId
   const found = forks.map(({ clusterId, from }) => {
     const followers = membership.members.filter(
-      ({ record, liveness }) =>
-        record.plan.clusterId.startsWith(clusterId) && liveness !== 'dead' && liveness !== 'left',
+      ({ record, liveness, since }) =>
+        record.plan.clusterId.startsWith(clusterId) &&
+        (liveness === 'dead' ? view.now - since < forkOutlivesMs : liveness !== 'left'),
     )
     return { clusterId, holders: clusterId === ours ? [from] : followers.map(({ record }) => record.nodeId) }
   })

@@ -10,7 +10,7 @@ import type { Download } from '../system/download.ts'
 import { saveDownload } from './save-download.ts'
 
 /** The release that hints name. */
-export const k3sVersion = 'v1.36.3'
+export const k3sVersion = 'v1.36.8'
 
 /** Where k3s publishes its releases. $MUSTER_K3S_RELEASES names a mirror with the same paths. */
 const releases = 'https://github.com/k3s-io/k3s/releases/download'

@@ -1,15 +1,19 @@
 import { neverByUser } from '../core/k3s/files.ts'
 import { closest } from './suggest.ts'
 
-// The flags of k3s v1.34 to v1.36, hidden ones included (k3s, pkg/cli/cmds/server.go and agent.go). A flag stays here as
-// long as one of the three newest minor versions has it. `node scripts/k3s-flags.ts PATH` compares a k3s with this table.
+// The flags of k3s v1.35 to v1.37, hidden ones included (k3s, pkg/cli/cmds/server.go and agent.go). A flag stays here as
+// long as one of the three newest minor versions has it. `node scripts/check-k3s.ts PATH` compares a k3s with this table.
 
-const minorVersions = { oldest: 34, newest: 36 } as const
+const minorVersions = { oldest: 35, newest: 37 } as const
+/** Earlier releases of the oldest minor version do not import the file that makes containerd sync its layers. */
+const firstPatch = 3
 
 /** A warning for a version of k3s that these tables do not cover. */
 export function unsupportedK3s(version: string): string | undefined {
-  const [, major, minor] = (/^v?(\d+)\.(\d+)/.exec(version) ?? []).map(Number)
+  const [, major, minor, patch = Number.NaN] = (/^v?(\d+)\.(\d+)(?:\.(\d+))?/.exec(version) ?? []).map(Number)
   const { oldest, newest } = minorVersions
+  if (major === 1 && minor === oldest && patch < firstPatch)
+    return `k3s ${version} is older than v1.${oldest}.${firstPatch}: a power cut can leave its container images with empty files`
   if (major === undefined || minor === undefined || (major === 1 && minor >= oldest && minor <= newest))
     return undefined
   const age = major > 1 || minor > newest ? 'newer' : 'older'
@@ -44,7 +48,7 @@ const serverFlags: ReadonlySet<string> = new Set(
 
 /** Flags that servers and workers know. */
 const sharedFlags: ReadonlySet<string> = new Set(
-  `airgap-extra-registry alsologtostderr container-runtime-endpoint debug default-runtime disable-apiserver-lb
+  `airgap-extra-registry alsologtostderr apiserver-lb-policy container-runtime-endpoint debug default-runtime disable-apiserver-lb
   disable-default-registry-endpoint docker enable-pprof flannel-cni-conf flannel-conf image-credential-provider-bin-dir
   image-credential-provider-config image-service-endpoint kube-proxy-arg kubelet-arg log node-external-dns
   node-internal-dns node-label node-taint nonroot-devices pause-image prefer-bundled-bin private-registry

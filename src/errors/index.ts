@@ -339,7 +339,7 @@ const catalogue = {
   },
   ERR_LAB_RIGHTS: {
     message: 'Not permitted to create lab hosts on this machine: {detail}.',
-    hint: 'Run as root. Without `--pods` and `--k3s`, user namespaces and access to /dev/net/tun are enough.',
+    hint: 'Run as root. Without `--pods` and `--k3s`, user namespaces and access to /dev/net/tun are enough. Ubuntu allows those after `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`.',
     exitCode: 1,
   },
   ERR_LAB_TOOLS: {

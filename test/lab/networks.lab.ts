@@ -3,10 +3,14 @@ import { describe } from 'vitest'
 import { dualStack } from './networks/dual-stack.ts'
 import { networkIds } from './networks/network-id.ts'
 import { longOutage } from './networks/outage.ts'
+import { ownCni } from './networks/own-cni.ts'
 import { spanningTree } from './networks/spanning-tree.ts'
 
 describe('a cluster with both families', () => {
   dualStack()
+})
+describe('a cluster with another CNI', () => {
+  ownCni()
 })
 describe('a switch with spanning tree', () => {
   spanningTree()

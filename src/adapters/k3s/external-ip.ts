@@ -26,6 +26,8 @@ export async function readLinks(): Promise<Links> {
   return { addresses: networkInterfaces(), routes: (await readIfThere('/proc/net/route')) ?? '' }
 }
 
+type Ranking = (addresses: readonly string[]) => readonly string[]
+
 /** What `ExternalIp` needs. */
 export interface ExternalIpInit {
   readonly api: Pick<KubeApi, 'askAsNode'>
@@ -47,8 +49,9 @@ export class ExternalIp {
     this.#init = init
   }
 
-  async publish(name: string, spec: K3sSpec): Promise<void> {
-    const wanted = await this.#wanted(spec)
+  /** @param ranked puts the addresses first that others can reach */
+  async publish(name: string, spec: K3sSpec, ranked: Ranking): Promise<void> {
+    const wanted = await this.#wanted(spec, ranked)
     if (wanted === undefined) return
     const path = `/api/v1/nodes/${name}`
     const answer = await this.#get(path)
@@ -72,7 +75,10 @@ export class ExternalIp {
   }
 
   /** Undefined: leave it as it is. */
-  async #wanted({ serverArgs, clusterCidr }: K3sSpec): Promise<readonly string[] | undefined> {
+  async #wanted(
+    { serverArgs, clusterCidr }: K3sSpec,
+    ranked: Ranking,
+  ): Promise<readonly string[] | undefined> {
     const { configured, virtualIps } = this.#init
     if (configured === 'none') return []
     if (configured !== '' || excludingFlags.some((flag) => Object.hasOwn(serverArgs, flag))) return undefined
@@ -83,11 +89,11 @@ export class ExternalIp {
       .filter((link) => !isVirtualLink(link))
       .flatMap((link) => addresses[link] ?? [])
       .filter(({ address }) => !virtualIps.includes(address) && !/^(169\.254\.|fe80:)/.test(address))
-    const [first4, first6] = ['IPv4', 'IPv6'].map(
-      (one) => usable.find(({ family }) => family === one)?.address,
+    const families = clusterCidr.includes(':') ? ['IPv4', 'IPv6'] : ['IPv4']
+    const chosen = families.flatMap((one) =>
+      ranked(usable.flatMap(({ family, address }) => (family === one ? address : []))).slice(0, 1),
     )
-    if (first4 === undefined) return undefined
-    return clusterCidr.includes(':') && first6 !== undefined ? [first4, first6] : [first4]
+    return chosen.length === 0 ? undefined : chosen
   }
 
   /** ServiceLB reads the addresses of the nodes only when one of its pods changes. */

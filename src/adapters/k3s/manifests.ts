@@ -9,7 +9,8 @@ import type { K3sLayout } from './layout.ts'
 const withheld = '.withheld'
 
 /** What k3s writes itself at each start. */
-const generated = /^((ccm|coredns|local-storage|rolebindings|runtimes|traefik)\.yaml|metrics-server)$/
+export const generated: RegExp =
+  /^((ccm|coredns|gateway-api-crd|local-storage|rolebindings|runtimes|traefik)\.yaml|metrics-server)$/
 
 export interface Manifest {
   /** Relative to the manifests directory. */

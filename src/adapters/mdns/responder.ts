@@ -1,4 +1,4 @@
-import { createSocket, type RemoteInfo } from 'node:dgram'
+import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import dns, { type Packet, type RecordType } from 'dns-packet'
 import { orElse } from '../../core/model/or-else.ts'
@@ -10,6 +10,8 @@ import { isOn, type Lan } from './lans.ts'
 import { claimantIn, recordsOf } from './records.ts'
 
 const group = { address: '224.0.0.251', port: 5_353 }
+/** Android asks there first, and waits 0.7 s for an answer. */
+const group6 = 'ff02::fb'
 
 /** A client that misses an announcement keeps the address of a dead node for this many seconds. */
 const shortTtl = 10
@@ -18,6 +20,7 @@ const sharedTtl = 120
 /** Answers for the site's names on one network. */
 export class Responder {
   readonly #socket = createSocket({ type: 'udp4', reuseAddr: true })
+  #socket6: Socket | undefined
   readonly #claims = new Map<string, Claim>()
   readonly #unicasts = new TokenBucket(50, 100, performance.now())
   readonly #lan: Lan
@@ -51,6 +54,18 @@ export class Responder {
     }
     limitMdns(socket.on('message', (bytes, from) => this.#receive(bytes, from)))
     this.#timer = setInterval(() => this.#tick(), tickMs).unref()
+    await this.#open6().catch(() => undefined)
+  }
+
+  /** Only for questions that expect a direct answer: claims are settled over IPv4. A link without IPv6 goes without. */
+  async #open6(): Promise<void> {
+    const zone = `%${this.#lan.device}`
+    const socket = createSocket({ type: 'udp6', reuseAddr: true, ipv6Only: true })
+    this.#socket6 = socket.unref().on('error', () => undefined)
+    // With its zone, the group's address binds the socket to this link.
+    await once(socket.bind({ address: group6 + zone, port: group.port }), 'listening')
+    socket.addMembership(group6, `::${zone}`)
+    limitMdns(socket.on('message', (bytes, from) => from.port !== group.port && this.#receive(bytes, from)))
   }
 
   /** Withdraws nothing, so that clients keep the address while the agent restarts. */
@@ -59,6 +74,7 @@ export class Responder {
     this.#isClosed = true
     clearInterval(this.#timer)
     this.#socket.close()
+    this.#socket6?.close()
   }
 
   offer({ names, priority, shared, isAlive }: NameOffer): readonly NameState[] {
@@ -91,7 +107,9 @@ export class Responder {
   /** The socket also gets the packets of this machine's other networks. */
   #receive(bytes: Buffer, from: RemoteInfo): void {
     const packet =
-      from.port > 0 && isOn(this.#lan, from.address) && orElse(() => dns.decode(bytes), undefined)
+      from.port > 0 &&
+      (from.family === 'IPv6' || isOn(this.#lan, from.address)) &&
+      orElse(() => dns.decode(bytes), undefined)
     if (!packet) return
     const now = performance.now()
     const { questions = [], answers = [], authorities = [], additionals = [] } = packet
@@ -137,7 +155,8 @@ export class Responder {
 
   #send(packet: Packet, to = group): void {
     if (this.#isClosed) return
-    this.#socket.send(dns.encode(packet), to.port, to.address, (error) => {
+    const socket = to.address.includes(':') ? this.#socket6 : this.#socket
+    socket?.send(dns.encode(packet), to.port, to.address, (error) => {
       if (error !== null && to === group) this.close()
     })
   }

@@ -191,8 +191,8 @@ directory, which is the source for upgrades. Only the ISO contains the configura
   examples: [
     'muster image build',
     'muster image build --from oci:registry.example.com/edge/root:1 --image-version 1.0.0',
-    'muster image build --k3s v1.36.3 --airgap v1.36.3',
-    'muster image build --board rpi4 --k3s v1.36.3',
+    'muster image build --k3s v1.36.8 --airgap v1.36.8',
+    'muster image build --board rpi4 --k3s v1.36.8',
     'muster image build --secure-boot secrets/secure-boot',
     'muster image build --image-version 1.4.0 --epoch 2 --signing-key release.pem --compression 19',
   ],

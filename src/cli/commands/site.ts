@@ -37,7 +37,7 @@ goes back to an older base. After an interruption, \`muster rollout start\` cont
     everyday: ['k3s', 'fresh'],
     examples: [
       'muster site upgrade --base muster-0.6.1-amd64.base',
-      'muster site upgrade --base none --fresh --k3s v1.36.3',
+      'muster site upgrade --base none --fresh --k3s v1.36.8',
     ],
     run: async (invocation) =>
       (await import('../rollout/next-image.ts')).rollOutNextImage(invocation, folderOf(invocation)),

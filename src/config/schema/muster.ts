@@ -228,7 +228,7 @@ const k3s: z.ZodType<OwnK3sBlock | undefined> = z
     ),
     version: text(
       'Nodes that run this k3s version are preferred as servers. muster does not install it.',
-      'v1.36.3+k3s1',
+      'v1.36.8+k3s1',
     ),
     cluster_cidr: text(`Pod network. Default: \`${defaultSpec.k3s.clusterCidr}\`.`),
     service_cidr: text(`Service network. Default: \`${defaultSpec.k3s.serviceCidr}\`.`),

@@ -92,7 +92,7 @@ export const shortestTimers: SpecTimers = {
  * (`CriticalControlArgs`).
  */
 export interface K3sSpec {
-  /** Version that servers should have, for example `v1.36.3+k3s1`; empty: any. */
+  /** Version that servers should have, for example `v1.36.8+k3s1`; empty: any. */
   readonly version: string
   readonly clusterCidr: string
   readonly serviceCidr: string

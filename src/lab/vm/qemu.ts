@@ -180,14 +180,14 @@ export function qemuArguments(
 }
 
 function boardArguments(
-  { architecture, accelerator, isSecure }: MachineSettings,
+  { architecture, accelerator, isSecure, processorLevel }: MachineSettings,
   { chipset = 'q35' }: StartOptions,
 ): string[] {
   const board =
     architecture === 'aarch64'
       ? ['-machine', 'virt,gic-version=max']
       : ['-vga', 'std', '-machine', isSecure ? 'q35,smm=on' : chipset]
-  return [...board, ...acceleratorArguments(accelerator, architecture)]
+  return [...board, ...acceleratorArguments(accelerator, architecture, processorLevel)]
 }
 
 /**
@@ -255,6 +255,9 @@ function forwardingCard({ forwarded: port, ssh }: HostPorts): string[] {
  */
 const emulatedProcessor = 'Opteron_G3,-sse4a,-misalignsse'
 
+/** For a root that needs x86-64-v2 or v3. QEMU emulates no more than that. */
+const newerProcessor = 'max'
+
 /** On older arm64 models, each process has two page tables too. The extensions that are off are slow to emulate. */
 const emulatedArmProcessor = 'max,pauth=off,sve=off,sme=off,lpa2=off'
 
@@ -265,8 +268,10 @@ const translatedMiB = 1_024
 export function acceleratorArguments(
   accelerator: MachineSettings['accelerator'],
   architecture?: Architecture,
+  level = 1,
 ): string[] {
-  const processor = architecture === 'aarch64' ? emulatedArmProcessor : emulatedProcessor
+  const processor =
+    architecture === 'aarch64' ? emulatedArmProcessor : level > 1 ? newerProcessor : emulatedProcessor
   return accelerator === 'kvm'
     ? ['-accel', 'kvm', '-cpu', 'host']
     : ['-accel', `tcg,thread=multi,tb-size=${translatedMiB}`, '-cpu', processor]

@@ -30,6 +30,8 @@ export interface MachineSettings {
   readonly iso: string
   /** Default: x86_64. */
   readonly architecture?: Architecture
+  /** The x86-64 level that the ISO needs. Default: 1. */
+  readonly processorLevel?: number
   readonly diskBytes: number
   /** Sizes of more disks. */
   readonly dataDiskBytes?: readonly number[] | undefined

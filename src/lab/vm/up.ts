@@ -1,3 +1,6 @@
+import { orElse } from '../../core/model/or-else.ts'
+import { openMedia } from '../../os/image/media.ts'
+import { processorLevelIn, ukiHeadBytes } from '../../os/model/uki.ts'
 import { constants, copyFileSync, existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { newNetwork } from '../../client/operator.ts'
@@ -105,6 +108,7 @@ export async function startVms(options: VmOptions): Promise<VmState> {
       hasUsb: options.hasUsb,
       memoryMiB: options.memoryMiB ?? memoryNeeded(options.iso),
       architecture,
+      processorLevel: processorLevelOf(options.iso),
       accelerator,
       firmware,
       isSecure,
@@ -144,6 +148,10 @@ function architectureOf({ iso, architecture }: OtherIso): Architecture {
   return isoArchitecture(iso, readFromIso(iso, imageFiles.manifest), architecture)
 }
 
+function processorLevelOf(iso: string): number {
+  return orElse(() => processorLevelIn(openMedia(iso).read(imageFiles.installed, ukiHeadBytes)), 1)
+}
+
 /** How the machines of an ISO would run. Installs QEMU if it is missing. Throws as `startVms` does. */
 export async function acceleratorFor(
   media: OtherIso,
@@ -167,7 +175,15 @@ async function settingsFor(other: OtherIso, { directory, settings }: VmState): P
   if (settings.iso !== '') await other.inject(iso, readFileSync(join(directory, 'config.yaml'), 'utf8'))
   const accelerator = await probeAccelerator(iso, directory, architecture)
   const memoryMiB = Math.max(settings.memoryMiB, memoryNeeded(iso))
-  return { ...settings, iso, architecture, firmware, accelerator, memoryMiB }
+  return {
+    ...settings,
+    iso,
+    architecture,
+    processorLevel: processorLevelOf(iso),
+    firmware,
+    accelerator,
+    memoryMiB,
+  }
 }
 
 /** Adds a machine to a running lab and, unless `start` is false, switches it on. Returns its name. */

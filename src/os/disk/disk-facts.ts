@@ -52,17 +52,21 @@ export async function readDiskFacts(run: RunProgram): Promise<readonly DiskFacts
     const found = factsOf(device, probed, aliases.get(device.path) ?? [])
     facts.push({
       ...found,
-      hotplug: found.hotplug && !(await isSoldered('/sys', device.path)),
+      hotplug: (await isCard('/sys', device.path)) ?? found.hotplug,
       lateDriver: await lateDriverOf('/sys', device.path, initrdModules?.split('\n')),
     })
   }
   return facts
 }
 
-/** Whether a device is eMMC. The kernel calls every MMC slot hot-pluggable, but an eMMC chip is soldered in. */
-export async function isSoldered(sysfs: string, path: string): Promise<boolean> {
+/**
+ * Whether a device on an MMC bus is a card, and not a soldered eMMC; undefined for other devices. lsblk calls both hot-pluggable
+ * up to util-linux 2.38, and neither since.
+ */
+export async function isCard(sysfs: string, path: string): Promise<boolean | undefined> {
+  if (!basename(path).startsWith('mmcblk')) return undefined
   const type = join(sysfs, 'class/block', basename(path), 'device/type')
-  return (await readFile(type, 'utf8').catch(() => '')).trim() === 'MMC'
+  return (await readFile(type, 'utf8').catch(() => '')).trim() !== 'MMC'
 }
 
 /** A driver that a disk needs and that is neither built in nor in `early`. Empty if there is none, or no `early`. */

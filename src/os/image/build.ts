@@ -32,6 +32,7 @@ import { parseFrom } from './root/open-root.ts'
 import type { Root } from './root/root.ts'
 import { sbomFile } from './sbom/spdx.ts'
 import { readSecureBootKeys } from './secure-boot-keys.ts'
+import { levelWarning, processorLevelOf } from './processor-level.ts'
 import { type SigningKey, signBytes, signingKey } from './signing.ts'
 import { toolsForRoot } from './stages/base.ts'
 import { liveFile, makeEntries } from './stages/entries.ts'
@@ -176,6 +177,8 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     if (missing.length > 0)
       say(`warning: this image cannot unlock an encrypted disk: its root has no ${missing.join(', ')}`)
     const lacking = new Map(extensionNames.map((name) => [name, asBase ? missingFor(root, name).length : 1]))
+    const processorLevel = processorLevelOf(root)
+    if (processorLevel > 1) say(`warning: ${levelWarning(processorLevel)}`)
     const withoutXfs = missingForXfsIn(root)
     if (withoutXfs.length > 0)
       say(
@@ -210,7 +213,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
     const [loader, live] = [at(imageFiles.loader), at(liveFile)]
     await stage('entries', async () => {
       const make = (mode: BootMode, own?: Partial<UkiParts>): Buffer => {
-        const osRelease = entryRelease(mode, version, k3s?.version, withoutXfs.length === 0)
+        const osRelease = entryRelease(mode, version, k3s?.version, withoutXfs.length === 0, processorLevel)
         const commandLine = commandLineOf(mode, verity, kernelArguments, architecture)
         const parts = { ...boot, osRelease, commandLine, ...own }
         return keys ? signedUki(mode, parts, keys, missing.length === 0) : makeUki(parts)

@@ -48,6 +48,9 @@ export const k3sVersionName = 'MUSTER_K3S_VERSION'
 /** Name, in the os-release of a boot entry, of the highest protocol level that the image's muster supports. */
 export const levelName = 'MUSTER_LEVEL'
 
+/** In the os-release of a boot entry: the x86-64 level that its root needs, if that is above the first. */
+export const processorLevelName = 'MUSTER_PROCESSOR_LEVEL'
+
 /** Files of the image on install media, and in a directory that is an upgrade's source. */
 export const imageFiles = {
   /** Directory of these files on install media. */

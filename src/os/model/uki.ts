@@ -1,4 +1,4 @@
-import { k3sMark, k3sVersionName, kernelParameters, levelName } from './layout.ts'
+import { k3sMark, k3sVersionName, kernelParameters, levelName, processorLevelName } from './layout.ts'
 import { parseRelease } from './os-release.ts'
 import { readSections, sectionContent, usedBytes } from './pe.ts'
 import { xfsMark } from './xfs.ts'
@@ -56,6 +56,11 @@ export function k3sVersionOf(file: Uint8Array): string {
   const release = textOf(file, '.osrel') ?? ''
   const hasK3s = release.split('\n').includes(k3sMark)
   return parseRelease(release).get(k3sVersionName) ?? (hasK3s ? 'unknown' : '')
+}
+
+/** The x86-64 level that the image of a UKI needs, from the UKI or its first `ukiHeadBytes`. */
+export function processorLevelIn(file: Uint8Array): number {
+  return Number(parseRelease(textOf(file, '.osrel') ?? '').get(processorLevelName) ?? 1)
 }
 
 /** Whether the image that a UKI starts can mount XFS, from the UKI or its first `ukiHeadBytes`. */

@@ -1,5 +1,6 @@
 // Proves which external IP a node publishes, and that it leaves one of the user alone.
 import { expect, it } from 'vitest'
+import { reachableFirst } from '../../../src/agent/node-addresses.ts'
 import { ExternalIp } from '../../../src/adapters/k3s/external-ip.ts'
 import { defaultSpec } from '../../../src/core/model/spec.ts'
 
@@ -19,6 +20,7 @@ const usual = {
   configured: '',
   spec: {},
   shown: '',
+  shared: '',
   isOurs: true,
 }
 
@@ -27,6 +29,13 @@ it.each<[string, Partial<typeof usual>, string | null | undefined]>([
   ['no default route', { routes: '' }, '198.51.100.7'],
   ['a VPN', { routes: 'tun0\t00000000\t0' }, '198.51.100.7'],
   ['dual-stack', { spec: { clusterCidr: '10.42.0.0/16,fd42::/56' } }, '192.0.2.7,2001:db8::7'],
+  [
+    'dual-stack on IPv6 alone',
+    { spec: { clusterCidr: '10.42.0.0/16,fd42::/56' }, addresses: { eth1: on('2001:db8::7') } },
+    '2001:db8::7',
+  ],
+  ['an address that another node has too', { shared: '192.0.2.7' }, '198.51.100.7'],
+  ["a hypervisor's NAT", { addresses: { ...links, eth1: on('10.0.2.15') } }, '198.51.100.7'],
   ['a new lease', { shown: '192.0.2.6' }, '192.0.2.7'],
   ['the same lease', { shown: '192.0.2.7' }, undefined],
   ['no lease yet', { shown: '192.0.2.6', addresses: {} }, undefined],
@@ -35,7 +44,7 @@ it.each<[string, Partial<typeof usual>, string | null | undefined]>([
   ['none', { configured: 'none', shown: '192.0.2.7' }, null],
   ['flannel on external IPs', { spec: { serverArgs: { 'flannel-external-ip': ['true'] } } }, undefined],
 ])('with %s', async (_, change, expected) => {
-  const { addresses, routes, configured, spec, shown, isOurs } = { ...usual, ...change }
+  const { addresses, routes, configured, spec, shown, shared, isOurs } = { ...usual, ...change }
   const node = {
     metadata: { annotations: { 'k3s.io/external-ip': shown, 'muster/external-ip': isOurs ? shown : '' } },
     status: {

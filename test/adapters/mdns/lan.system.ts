@@ -48,14 +48,20 @@ describe.skipIf(!canNetns).concurrent('on a LAN (needs root)', { timeout: 120_00
     expect(beside.log()).not.toContain('shop')
 
     // As Android asks, after some garbage.
-    const script = `const dns = require('dns-packet'), socket = dgram.createSocket('udp4'), replies = []
+    for (const [kind, group] of [
+      ['udp4', '224.0.0.251'],
+      ['udp6', 'ff02::fb%eth0'],
+    ]) {
+      const script = `const dns = require('dns-packet'), socket = dgram.createSocket('${kind}'), replies = []
       const ask = (type) => dns.encode({ id: 7, questions: [{ name: 'shop.local', type }] })
-      for (const bytes of [Buffer.alloc(40, 0xc0), ask('A').subarray(0, 15), ask('A'), ask('AAAA')]) socket.send(bytes, 5353, '224.0.0.251')
-      socket.on('message', (bytes) => replies.push(dns.decode(bytes)) === 2 && socket.close(() => console.log(JSON.stringify(replies))))`
-    expect(JSON.parse(await mustRun([...enter(client), process.execPath, '-e', script]))).toMatchObject([
-      { id: 7, answers: [{ data: '10.9.0.11', flush: false }] },
-      { id: 7, answers: [], additionals: [{ type: 'NSEC', data: { rrtypes: ['A', 'TXT'] } }] },
-    ])
+      const send = () => [Buffer.alloc(40, 0xc0), ask('A').subarray(0, 15), ask('A'), ask('AAAA')].forEach((bytes) => socket.send(bytes, 5353, '${group}'))
+      send(); setInterval(send, 2000); setTimeout(process.exit, ${patience.timeout / 2}, 1)
+      socket.on('message', (bytes) => replies.push(dns.decode(bytes)) === 2 && process.stdout.write(JSON.stringify(replies), () => process.exit()))`
+      expect(JSON.parse(await mustRun([...enter(client), process.execPath, '-e', script]))).toMatchObject([
+        { id: 7, answers: [{ data: '10.9.0.11', flush: false }] },
+        { id: 7, answers: [], additionals: [{ type: 'NSEC', data: { rrtypes: ['A', 'TXT'] } }] },
+      ])
+    }
   })
 
   it('packets that are slow to decode do not stall discovery', async (context) => {

@@ -1,4 +1,6 @@
 // Proves what the Rollout object says when several things are wrong at once, and what a node does while it cannot read it.
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
@@ -44,6 +46,29 @@ describe('the status', () => {
     const { conditions } = shown({ reason }, { config: { reason: secret, message: '' } })
     expect(conditions).toMatchObject([{ reason: wanted }, { reason: wanted }])
   })
+
+  it.each([
+    ['Done', 2, 'Healthy'],
+    ['Done', 3, 'Progressing'],
+    ['Restarting', 2, 'Progressing'],
+    ['Halted', 2, 'Degraded'],
+  ])(
+    "of a rollout that is %s, at generation %i, is %s by the guide's check for Argo CD",
+    (reason, generation, wanted) => {
+      const guide = readFileSync(new URL('../../../docs/guides/gitops.md', import.meta.url), 'utf8')
+      const script = /muster\.internal_Rollout: \|\n([^`]*)/.exec(guide)![1]
+      const status = shown({ reason, state: reason === 'Done' ? 'done' : 'going' })
+      const table = JSON.stringify({ metadata: { generation }, status })
+        .replaceAll('[', '{')
+        .replaceAll(']', '}')
+        .replaceAll(/"(\w+)":/g, '$1=')
+      const { lauxlib, lua, lualib, to_luastring: bytes } = createRequire(import.meta.url)('fengari')
+      const state = lauxlib.luaL_newstate()
+      lualib.luaL_openlibs(state)
+      lauxlib.luaL_dostring(state, bytes(`obj = ${table}; return (function() ${script} end)().status`))
+      expect(lua.lua_tojsstring(state, -1)).toBe(wanted)
+    },
+  )
 
   describe('of a rollout that only a silent node lacks', () => {
     const rollout = { state: 'done', reason: 'Done', items: [{ ...machine('h2'), progress: 'off' }] } as const

@@ -2,19 +2,14 @@
 import { expect } from 'vitest'
 import { clustersOf, realK3s, silentPairs, statuses } from '../../support/site.ts'
 import { timeFactor } from '../../support/time-factor.ts'
-import { labConfig } from '../support/config.ts'
+import { labConfig, settingsOfGuide } from '../support/config.ts'
 import { oneEtcd } from '../support/etcd.ts'
-import { nodesReady } from '../support/kubernetes.ts'
+import { listOf, nodesReady } from '../support/kubernetes.ts'
 import { podsReachEachOther, startWeb } from '../support/pods.ts'
 import { oneLab } from '../support/scenarios.ts'
 
-const networks = `  k3s:
-    cluster_cidr: 10.42.0.0/16,fd42::/56
-    service_cidr: 10.43.0.0/16,fd43::/112
-`
-
 export function dualStack(): void {
-  const config = labConfig('{expect: 3}', networks)
+  const config = labConfig('{expect: 3}', settingsOfGuide('ipv6'))
   const scenario = oneLab({ name: 'dual-stack', nodes: 3, network: 'ipv6-only', config })
 
   scenario('three hosts become one cluster on a link with IPv6 only', async (lab) => {
@@ -29,6 +24,18 @@ export function dualStack(): void {
       const own = status?.addresses?.filter(({ type }) => type === 'InternalIP').map(({ address }) => address)
       expect(own).toEqual([address4, address6])
     }
+  })
+
+  scenario('each shows its address on the LAN', async (lab) => {
+    for (const [at, { name }] of lab.hosts.entries())
+      await lab.exec(name, ['ip', 'address', 'add', `2001:db8::${at + 1}/64`, 'dev', 'eth0', 'nodad'])
+    const shown = async (): Promise<readonly string[]> =>
+      (await listOf(lab, '/api/v1/nodes')).flatMap(({ status }) =>
+        (status?.addresses ?? []).flatMap(({ type, address }) => (type === 'ExternalIP' ? address : [])),
+      )
+    await expect
+      .poll(shown, { timeout: 90_000 * timeFactor, interval: 1_000 })
+      .toEqual(Array(3).fill(expect.stringMatching(/^(2001|fd..):/)))
   })
 
   scenario(

@@ -2,6 +2,7 @@ import { isWitness } from '../../../core/model/member.ts'
 import { assignmentOf } from '../../../core/model/plan.ts'
 import type { UpstreamFinding } from '../../../core/model/pod-ports.ts'
 import { isMachine } from '../../own-config.ts'
+import { holdersOfAddresses, isOfOthers, reachableFirst } from '../../node-addresses.ts'
 import type { NextPass } from '../../runtime/controller.ts'
 import type { Context, Feature } from '../../runtime/feature.ts'
 import { kubernetesPace, type NodesFeature } from '../nodes/index.ts'
@@ -23,7 +24,10 @@ export function podsFeature(
   const publish = async (): Promise<NextPass> => {
     const node = readyNodeOf(view())
     if (node === undefined) return { afterMs: kubernetesPace.everyMs }
-    return kubernetes.externalIp.publish(node.name, node.spec)
+    const holders = holdersOfAddresses(view())
+    return kubernetes.externalIp.publish(node.name, node.spec, (addresses) =>
+      reachableFirst(addresses, (address) => isOfOthers(holders, address, context.self)),
+    )
   }
   let upstream: UpstreamFinding | undefined
   const syncDns = async (): Promise<NextPass> => {

@@ -15,11 +15,17 @@ import type { MemberView } from '../../../core/model/member.ts'
 import { isWitness, membersById } from '../../../core/model/member.ts'
 import { hasTarget, rolloutOf, shownSystem } from '../../../core/model/rollout.ts'
 import type { NodeView } from '../../../core/node.ts'
-import { multiaddrHost } from '../../../core/overlay/path.ts'
 import { targetText } from '../../../core/status/rollout-machine.ts'
 import { rolloutSummary } from '../../../core/status/rollout.ts'
 import type { NodeStatus } from '../../../core/status/types.ts'
 import { nodeHealthOf, overallOf } from '../../../site-view/health.ts'
+import {
+  type AddressHolders,
+  holdersOfAddresses,
+  hostsOf,
+  isOfOthers,
+  reachableFirst,
+} from '../../node-addresses.ts'
 import { summaryOf } from '../../api/present.ts'
 import { clipped, clippedWord, listMax } from '../../../api/report-limits.ts'
 import { compareNames, nodeNames } from './report.ts'
@@ -57,8 +63,9 @@ const reportCurrentMs = 60_000
 export function presentSite(input: SiteInput): SiteResource {
   const { view, timeMs } = input
   const name = nodeNames(view)
+  const holders = holdersOfAddresses(view)
   const nodes = siteNodeIds(view)
-    .map((id) => nodeOf(input, id, name(id)))
+    .map((id) => nodeOf(input, id, name(id), holders))
     .toSorted((a, b) => compareNames(a.name, b.name) || compareIds(a.nodeId, b.nodeId))
   const voters = view.chain.newest?.plan.header.voters
   const quorum = voters && {
@@ -145,7 +152,12 @@ function memberOf(view: NodeView, id: NodeId): MemberView | undefined {
     : membersById(view.membership).get(id)
 }
 
-function nodeOf({ view, heard, scrub = same }: SiteInput, nodeId: NodeId, name: string): SiteNode {
+function nodeOf(
+  { view, heard, scrub = same }: SiteInput,
+  nodeId: NodeId,
+  name: string,
+  holders: AddressHolders,
+): SiteNode {
   const member = memberOf(view, nodeId)
   const record = member?.record
   const plan = view.chain.newest?.plan
@@ -158,9 +170,7 @@ function nodeOf({ view, heard, scrub = same }: SiteInput, nodeId: NodeId, name: 
   const report =
     whole && isStalled ? { ...whole, problems: diskProblemsIn(answer), waiting: [], paths: [] } : whole
   const heardAt = answer?.last?.at ?? (member && (view.lastHeard(nodeId) ?? member.since))
-  const hosts = (record?.endpoints ?? []).flatMap((endpoint) =>
-    endpoint.includes('/p2p-circuit') ? [] : (multiaddrHost(endpoint) ?? []),
-  )
+  const hosts = reachableFirst(hostsOf(record), (address) => isOfOthers(holders, address, nodeId))
   const node = {
     nodeId,
     name: clippedWord(name),
@@ -172,7 +182,7 @@ function nodeOf({ view, heard, scrub = same }: SiteInput, nodeId: NodeId, name: 
     zone: clippedWord(record?.facts.zone ?? ''),
     address4: assignment?.address4 ?? '',
     address6: assignment?.address6 ?? '',
-    addresses: [...new Set(hosts)].slice(0, listMax).map(clippedWord),
+    addresses: hosts.slice(0, listMax).map(clippedWord),
     version: clippedWord(announced(record?.facts.version ?? '').version),
     k3sVersion: clippedWord(record?.facts.k3sVersion ?? ''),
     imageVersion: clippedWord((record && shownSystem(record)?.version) ?? ''),

@@ -188,14 +188,15 @@ const openSuse: Family = {
     certificates: 'ca-certificates ca-certificates-mozilla',
     libraries: 'glibc libstdc++6',
   },
-  usual: 'apparmor-parser iptables kernel-firmware-network timezone',
+  usual:
+    'apparmor-parser iptables kernel-firmware-bnx2 kernel-firmware-network kernel-firmware-realtek timezone',
   microcode: 'ucode-amd ucode-intel',
   extensions: {
     'gpu-intel': 'kernel-firmware-i915',
     'gpu-amd': 'kernel-firmware-amdgpu',
     iscsi: 'open-iscsi',
     nfs: 'nfs-client',
-    wifi: 'iw wireless-regdb wpa_supplicant kernel-firmware-ath10k kernel-firmware-brcm kernel-firmware-iwlwifi kernel-firmware-mediatek kernel-firmware-realtek',
+    wifi: 'iw wireless-regdb wpa_supplicant kernel-firmware-ath10k kernel-firmware-brcm kernel-firmware-iwlwifi kernel-firmware-mediatek',
     'qemu-guest-agent': 'qemu-guest-agent',
   },
   trust: { directory: 'etc/pki/trust/anchors', command: 'update-ca-certificates' },

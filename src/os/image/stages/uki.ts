@@ -1,4 +1,10 @@
-import { k3sMark, k3sVersionName, levelName, kernelParameters } from '../../model/layout.ts'
+import {
+  k3sMark,
+  k3sVersionName,
+  processorLevelName,
+  levelName,
+  kernelParameters,
+} from '../../model/layout.ts'
 import { xfsMark } from '../../model/xfs.ts'
 import { levelMax } from '../../../core/model/level.ts'
 import { MusterError } from '../../../errors/index.ts'
@@ -78,7 +84,13 @@ export function checkCommandLine(more: readonly string[]): number {
  * recovery has its own id, which comes last. `k3sVersion` is that of a real k3s in the image: it can be read
  * from the image before anything is written.
  */
-export function entryRelease(mode: BootMode, version: string, k3sVersion?: string, hasXfs = false): string {
+export function entryRelease(
+  mode: BootMode,
+  version: string,
+  k3sVersion?: string,
+  hasXfs = false,
+  processorLevel = 1,
+): string {
   const title = { installed: 'Muster', live: 'Muster installer', recovery: 'Muster recovery' }[mode]
   const id = mode === 'installed' ? 'muster' : `muster-${mode}`
   return `ID=muster
@@ -87,7 +99,7 @@ IMAGE_VERSION=${version}
 VERSION_ID=${version}
 PRETTY_NAME="${title} ${version}"
 ${levelName}=${levelMax}
-${hasXfs ? `${xfsMark}\n` : ''}${k3sVersion === undefined ? '' : `${k3sMark}\n${k3sVersionName}=${k3sVersion}\n`}`
+${processorLevel > 1 ? `${processorLevelName}=${processorLevel}\n` : ''}${hasXfs ? `${xfsMark}\n` : ''}${k3sVersion === undefined ? '' : `${k3sMark}\n${k3sVersionName}=${k3sVersion}\n`}`
 }
 
 /** A unified kernel image. Machines read its first mebibyte only, so the texts come first. Throws ERR_IMAGE_CONTENT. */

@@ -1,7 +1,7 @@
 // Proves that the flags of a new k3s are found in its help, and that the table has those of the supported versions.
 import { describe, expect, it } from 'vitest'
-import { flagsIn, flawsOfTable } from '../../scripts/k3s/help.ts'
-import { isOwnedFlag, isServerFlag } from '../../src/config/k3s-flags.ts'
+import { factsOfHelp, flawsOf } from '../../scripts/k3s/facts.ts'
+import { isOwnedFlag, isServerFlag, unsupportedK3s } from '../../src/config/k3s-flags.ts'
 
 /** The layout of k3s' command line library; the tabs are filled with spaces. */
 const server = `NAME:
@@ -18,6 +18,7 @@ OPTIONS:
    --cluster-reset-restore-path value      (db) Path to snapshot file to be restored
    --helm-controller-arg value [ --helm-controller-arg value ]  (flags) Customized flag
    --kubelet-arg value [ --kubelet-arg value ]  (agent/flags) Customized flag for kubelet process
+   --disable value [ --disable value ]     (components) Do not deploy packaged components (valid values: coredns, servicelb, gateway-api-crd)
    --help, -h                              show help
 `
 const agent = `OPTIONS:
@@ -26,10 +27,16 @@ const agent = `OPTIONS:
    --help, -h                              show help
 `
 
+const flawsOfTable = (help: { server: string; agent: string }) =>
+  flawsOf(factsOfHelp(help.server, help.agent))
+
 describe('the help of k3s', () => {
   it('names each long flag once, and not those in its texts', () => {
-    expect(flagsIn(agent)).toEqual(['debug', 'kubelet-arg', 'help'])
-    expect(flagsIn(server)).not.toContain('advertise-address')
+    expect(factsOfHelp(server, agent)).toMatchObject({
+      agent: ['debug', 'kubelet-arg'],
+      manifests: ['coredns.yaml', 'gateway-api-crd.yaml'],
+    })
+    expect(factsOfHelp(server, agent).server).not.toContain('advertise-address')
   })
 
   it('shows what the table lacks, and on which machines the flag works', () => {
@@ -46,6 +53,11 @@ describe('the help of k3s', () => {
 })
 
 describe('the table of flags', () => {
+  it('covers the versions whose containerd syncs its layers', () => {
+    const versions = ['v1.34.13', 'v1.35.2+k3s1', 'v1.35.3+k3s1', 'v1.36.0', 'v1.37.4+k3s1', 'v1.38.0']
+    expect(versions.filter((one) => unsupportedK3s(one) === undefined)).toEqual(versions.slice(2, 5))
+  })
+
   it('keeps a reset out of the spec: k3s would exit on every server', () => {
     for (const name of ['cluster-reset', 'cluster-reset-restore-path']) {
       expect(isOwnedFlag(name)).toBe(true)
