@@ -35,7 +35,8 @@ export function bootstrapChecker(world: () => World, violations: Violations): Wa
   const charters = new Map<string, readonly CharterTerms[]>()
   const noteTerms = ({ index }: Machine, message: Message): void => {
     if ((message.kind !== 'prepare' && message.kind !== 'propose') || message.terms === null) return
-    const [key, { terms }] = [`${index} ${ballotKey(message.ballot)}`, message]
+    const { terms, ballot } = message
+    const key = `${index} ${ballotKey(ballot)}`
     const before = charters.get(key) ?? []
     if (!before.some((one) => sameData(one, terms))) charters.set(key, [...before, terms])
   }

@@ -24,7 +24,7 @@ import { skipNote } from '../support/skip-note.ts'
 import { createBootEntries } from '../../src/os/disk/boot-entries.ts'
 import { createFirmware, entriesNamed } from '../../src/os/disk/firmware.ts'
 import { createTextFile } from '../../src/os/disk/text-file.ts'
-import { devicesOf, factsOf, isSoldered, lateDriverOf } from '../../src/os/disk/disk-facts.ts'
+import { devicesOf, factsOf, isCard, lateDriverOf } from '../../src/os/disk/disk-facts.ts'
 import { openDiskTarget } from '../../src/os/disk/disk-target.ts'
 import { runProgram } from '../../src/adapters/exec.ts'
 import { readImageKeys } from '../../src/os/disk/image-keys.ts'
@@ -229,9 +229,9 @@ describe('what lsblk prints', () => {
       mkdirSync(join(directory, 'class/block', name, 'device'), { recursive: true })
       writeFileSync(join(directory, 'class/block', name, 'device/type'), `${type}\n`)
     }
-    expect(await isSoldered(directory, '/dev/mmcblk0')).toBe(true)
-    expect(await isSoldered(directory, '/dev/mmcblk1')).toBe(false)
-    expect(await isSoldered(directory, '/dev/sda')).toBe(false)
+    expect(await isCard(directory, '/dev/mmcblk0')).toBe(false)
+    expect(await isCard(directory, '/dev/mmcblk1')).toBe(true)
+    expect(await isCard(directory, '/dev/sda')).toBeUndefined()
   })
 
   it('names a driver on the way to a disk that the initrd lacks, and none that is part of the kernel', async () => {

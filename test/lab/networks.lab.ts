@@ -4,6 +4,7 @@ import { dualStack } from './networks/dual-stack.ts'
 import { networkIds } from './networks/network-id.ts'
 import { longOutage } from './networks/outage.ts'
 import { ownCni } from './networks/own-cni.ts'
+import { ring } from './networks/ring.ts'
 import { spanningTree } from './networks/spanning-tree.ts'
 
 describe('a cluster with both families', () => {
@@ -11,6 +12,9 @@ describe('a cluster with both families', () => {
 })
 describe('a cluster with another CNI', () => {
   ownCni()
+})
+describe('a ring of direct cables', () => {
+  ring()
 })
 describe('a switch with spanning tree', () => {
   spanningTree()

@@ -114,8 +114,9 @@ export class Relays {
     const { book } = this.#init
     const named = endpoints.flatMap((endpoint) => directLink(book.get(relayOf(endpoint) ?? '')) ?? [])
     const others = this.#memberRelays().filter(({ link }) => link.peer !== id && !named.includes(link))
-    const guessed = others
-      .map(({ link }) => ({ link, order: Math.random() }))
+    const bridges = this.#bridges().filter((link) => link.peer !== id && !named.includes(link))
+    const guessed = (others.length > 0 ? others.map(({ link }) => link) : bridges)
+      .map((link) => ({ link, order: Math.random() }))
       .toSorted((a, b) => a.order - b.order)
       .slice(0, guessesMax)
     return [
@@ -188,6 +189,15 @@ export class Relays {
       const wasDialled = link.path === 'direct' && link.opener !== link.peer
       const endpoint = wasDialled ? withoutPeer(link.endpoint) : record.announced.find(isBeyond)
       return endpoint === undefined ? [] : [{ link, endpoint }]
+    })
+  }
+
+  /** Linked members with several cards, which may still reach a peer whose cable to this node has failed. */
+  #bridges(): readonly PeerLink[] {
+    return this.#init.book.linked().flatMap((record) => {
+      const link = directLink(record)
+      const cards = link?.report?.networks.filter((network) => !network.includes(':')) ?? []
+      return link?.report?.relays === true && cards.length > 1 ? link : []
     })
   }
 

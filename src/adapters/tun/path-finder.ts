@@ -226,7 +226,7 @@ export class PathFinder {
   #review(now: Instant): void {
     this.#reviewAt = now + reviewMs
     let need: RelayNeed = 'none'
-    const reached = new Set<NodeId>()
+    const reached = new Map<NodeId, UdpEndpoint>()
     const searchAfterMs = Math.max(newPeerMs, perPeerMs * this.#peers.size)
     for (const { id, path, since } of this.#peers.values()) {
       const route = path.route(now)
@@ -236,10 +236,10 @@ export class PathFinder {
         if (dueAt === undefined) need = 'search'
         else if (need === 'none' && now - since >= newPeerMs) need = 'standby'
       } else if (route !== undefined) {
-        if (!isDetour(route)) reached.add(id)
+        if (!isDetour(route)) reached.set(id, route)
         if (need === 'none' && (isDetour(route) || !path.isOnLan)) need = 'standby'
       }
     }
-    this.#relays.review(need, (id) => reached.has(id))
+    this.#relays.review(need, reached)
   }
 }

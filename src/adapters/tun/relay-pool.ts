@@ -3,7 +3,7 @@ import type { Instant, NodeId } from '../../core/model/ids.ts'
 import type { RelayAddress } from '../../core/model/relay.ts'
 import { relayName } from '../../core/model/relay.ts'
 import type { OverlayPeer, RelayState } from '../../core/overlay/intent.ts'
-import type { UdpEndpoint } from '../../core/overlay/path.ts'
+import { isSameEndpoint, type UdpEndpoint } from '../../core/overlay/path.ts'
 import type { RelayNeed } from '../../core/overlay/relay-choice.ts'
 import { chooseRelays } from '../../core/overlay/relay-choice.ts'
 import type { Carrier, Channel } from './channel.ts'
@@ -49,6 +49,8 @@ export class RelayPool {
   readonly #named = new Map<string, RelayClient>()
   readonly #members = new Map<string, RelayClient>()
   #clients: readonly RelayClient[] = []
+  /** The direct paths that work. On a cable without DHCP, a member announces no address, and only its path has one. */
+  #reached: ReadonlyMap<NodeId, UdpEndpoint> = new Map()
   /** By overlay key. */
   #peers: ReadonlyMap<string, OverlayPeer> = new Map()
 
@@ -89,13 +91,14 @@ export class RelayPool {
   }
 
   /** Registers at as many members as the paths need. Call this every few seconds. */
-  review(need: RelayNeed, isReached: (id: NodeId) => boolean): void {
+  review(need: RelayNeed, reached: ReadonlyMap<NodeId, UdpEndpoint>): void {
+    this.#reached = reached
     const now = this.#components.clock.now()
     this.#server?.expire()
     const chosen = chooseRelays([...this.#peers.values()], need, ({ id, key }) => {
       const client = this.#members.get(key)
       const carries = client !== undefined && now - client.heardAt < carriesForMs
-      return { isReached: isReached(id), isDown: client?.isDown === true, carries }
+      return { isReached: reached.has(id), isDown: client?.isDown === true, carries }
     })
     this.#use(chosen)
   }
@@ -145,7 +148,12 @@ export class RelayPool {
 
   #use(members: readonly OverlayPeer[]): void {
     const targets = members.map(({ id, key }) => {
-      const endpoints = (): readonly UdpEndpoint[] => this.#peers.get(key)?.endpoints ?? []
+      const endpoints = (): readonly UdpEndpoint[] => {
+        const [announced, path] = [this.#peers.get(key)?.endpoints ?? [], this.#reached.get(id)]
+        return path === undefined || announced.some((one) => isSameEndpoint(one, path))
+          ? announced
+          : [path, ...announced]
+      }
       const openStream = (signal: AbortSignal): Promise<Duplex> =>
         this.#components.dialer.connect(endpoints(), signal)
       return { name: id, key, endpoints: async () => endpoints(), openStream }

@@ -130,7 +130,7 @@ export function serversTogether(input: StatusInput): readonly ConditionDraft[] {
   if (relayed.length > 0) {
     const message = `Servers or voters talk only through a relay: ${listed(relayed, 3)}. The control plane now depends on it.`
     const hint =
-      'Restore the direct connection: check the firewalls and forwarded ports between them with `muster netcheck`. muster moves no role for this.'
+      'Restore the direct connection: check the cables, firewalls and forwarded ports between them with `muster netcheck`. muster moves no role for this.'
     return [draft('ServersTogether', 'false', 'Relayed', message, hint)]
   }
   const together = togetherUnder(view, plan)

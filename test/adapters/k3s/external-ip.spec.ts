@@ -64,6 +64,7 @@ it.each<[string, Partial<typeof usual>, string | null | undefined]>([
   await new ExternalIp({ api: { askAsNode }, readLinks, configured, virtualIps: ['192.0.2.10'] }).publish(
     'h1',
     { ...defaultSpec.k3s, ...spec },
+    (all) => reachableFirst(all, (one) => one === shared),
   )
   const all = ['10.144.0.7', ...(expected?.split(',') ?? [])].map((address) => ({ address }))
   const published = [
