@@ -169,7 +169,7 @@ export const areas: Readonly<Record<string, Area>> = {
     paths: [
       'src/core/overlay/**',
       'src/adapters/{port-mapping,tun}/**',
-      'src/agent/{forwarder,relay}.ts',
+      'src/agent/{forwarder,node-addresses,relay}.ts',
       'src/core/planner/{places,together}.ts',
     ],
     parts: ['lab-nat', 'lab-two-places', 'sim-nat'],

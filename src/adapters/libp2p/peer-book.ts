@@ -13,7 +13,7 @@ const unverifiedMax = 8
 export interface PeerRecord {
   readonly id: NodeId
   /** How it was heard of first. */
-  readonly via: DiscoveredVia
+  via: DiscoveredVia
   /** Addresses to dial, the newest first: reported by members, or known to have worked. */
   endpoints: readonly string[]
   /** The addresses in its latest record. Earlier ones are dropped, because each dead address adds seconds to a dial. */
@@ -104,6 +104,8 @@ export class PeerBook {
       record.endpoints = [...new Set([...endpoints, ...others])].slice(0, endpointsMax)
       if (isAnnouncement) record.announced = endpoints
     }
+    // Only a beacon proves the token, whichever of the two came first.
+    if (record.via === 'mdns' && via === 'beacon' && record.links.length === 0) record.via = via
     record.foundAtMs = nowMs
     return record
   }

@@ -18,7 +18,8 @@ export function ownCni(): void {
   const patience = { timeout: 240_000 * timeFactor, interval: 1_000 }
 
   scenario('the cluster forms without a pod network', async (lab) => {
-    expect((await lab.await('active', { timeoutMs: patience.timeout })).lacking).toEqual([])
+    const { lacking } = await lab.await('active', { timeoutMs: patience.timeout })
+    expect(lacking, lab.log('h1', 8)).toEqual([])
     await expect.poll(async () => (await listOf(lab, '/api/v1/nodes')).length, patience).toBe(2)
   })
 

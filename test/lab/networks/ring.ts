@@ -1,8 +1,7 @@
 // Proves with real agents that three servers on direct cables, without a switch or DHCP, survive the loss of one cable.
 import { expect } from 'vitest'
-import { switchOf } from '../../../src/lab/hosts.ts'
 import type { Lab } from '../../../src/lab/lab.ts'
-import { runInside } from '../../../src/lab/namespaces.ts'
+import { mustRun } from '../../../src/lab/run.ts'
 import { hostOf } from '../../../src/lab/state.ts'
 import { silentPairs, statuses, until } from '../../support/site.ts'
 import { timeFactor } from '../../support/time-factor.ts'
@@ -23,7 +22,7 @@ export function ring(): void {
     for (const [at, host] of hosts.entries()) {
       const [own, next] = [host, hosts[(at + 1) % 3]!].map((name) => hostOf(lab.state, name).init.pid)
       const cable = `link add eth1 netns ${own} type veth peer name eth2 netns ${next}`
-      await runInside(switchOf(lab.state), ['ip', ...cable.split(' ')])
+      await mustRun(['unshare', '--net', 'ip', ...cable.split(' ')])
     }
     // What networkd gives a card that gets no lease.
     for (const [at, host] of hosts.entries())
