@@ -7,6 +7,7 @@ import { silentPairs, statuses, until } from '../../support/site.ts'
 import { timeFactor } from '../../support/time-factor.ts'
 import { labConfig } from '../support/config.ts'
 import { settled } from '../support/disasters.ts'
+import { isReady } from '../support/kubernetes.ts'
 import { oneLab } from '../support/scenarios.ts'
 
 const hosts = ['h1', 'h2', 'h3']
@@ -43,8 +44,9 @@ export function ring(): void {
     await expect.poll(silent, { timeout: 90_000 * timeFactor, interval: 2_000 }).toEqual([])
     await until(lab, 'all are ready, and name the relayed pair', 120, (said) =>
       [...said.values()].every(
-        ({ ready, conditions }) =>
-          ready && conditions.some(({ type, status }) => type === 'ServersTogether' && status === 'false'),
+        (one) =>
+          isReady(one) &&
+          one.conditions.some(({ type, status }) => type === 'ServersTogether' && status === 'false'),
       ),
     )
   })
