@@ -22,7 +22,7 @@ const verbs: Readonly<Record<string, Question['verb']>> = { POST: 'create', PATC
 /** Answers a request to the API of Kubernetes, or throws an `ApiError`. */
 export async function serveApi(objects: Objects, request: ApiRequest): Promise<Reply> {
   const question = questionOf(request)
-  authorize(question)
+  if (!(await isGranted(objects, question))) authorize(question)
   const { verb, resource, namespace, name, subresource } = question
   if (verb === 'list') return [200, await list(objects, question, request.url.searchParams)]
   if (name === undefined) {
@@ -37,6 +37,33 @@ export async function serveApi(objects: Objects, request: ApiRequest): Promise<R
   if (verb === 'delete') return [200, await remove(objects, place, old, request.body)]
   if (subresource !== 'eviction') throw notFound()
   return [201, await evict(objects, old, parse(request.body) as { readonly deleteOptions?: DeleteOptions })]
+}
+
+interface Grant extends KubeObject {
+  readonly roleRef?: { readonly name: string }
+  readonly subjects?: readonly { readonly name: string }[]
+  readonly rules?: readonly Record<'resources' | 'resourceNames' | 'verbs', readonly string[] | undefined>[]
+}
+
+/** Whether a Role lets all nodes read this ConfigMap. */
+async function isGranted(
+  objects: Objects,
+  { user, verb, resource, namespace, name = '' }: Question,
+): Promise<boolean> {
+  if (user.role !== 'kubelet' || resource !== 'configmaps') return false
+  const bindings: readonly Grant[] = await objects.list('rolebindings', namespace)
+  const roles: readonly Grant[] = await objects.list('roles', namespace)
+  const bound = bindings.flatMap(({ subjects, roleRef }) =>
+    subjects?.some((one) => one.name === 'system:nodes') ? (roleRef?.name ?? []) : [],
+  )
+  return roles
+    .flatMap(({ metadata, rules = [] }) => (bound.includes(metadata.name) ? rules : []))
+    .some(
+      (rule) =>
+        rule.resources?.includes(resource) &&
+        rule.verbs?.includes(verb) &&
+        rule.resourceNames?.includes(name),
+    )
 }
 
 function questionOf({ user, method, url }: ApiRequest): Question {

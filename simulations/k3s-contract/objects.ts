@@ -79,6 +79,19 @@ export const kinds = {
   nodes: { apiVersion: 'v1', kind: 'Node', key: 'minions', namespaced: false },
   pods: { apiVersion: 'v1', kind: 'Pod', key: 'pods', namespaced: true },
   configmaps: { apiVersion: 'v1', kind: 'ConfigMap', key: 'configmaps', namespaced: true },
+  persistentvolumes: {
+    apiVersion: 'v1',
+    kind: 'PersistentVolume',
+    key: 'persistentvolumes',
+    namespaced: false,
+  },
+  roles: { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'Role', key: 'roles', namespaced: true },
+  rolebindings: {
+    apiVersion: 'rbac.authorization.k8s.io/v1',
+    kind: 'RoleBinding',
+    key: 'rolebindings',
+    namespaced: true,
+  },
   secrets: { apiVersion: 'v1', kind: 'Secret', key: 'secrets', namespaced: true },
   leases: { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', key: 'leases', namespaced: true },
   poddisruptionbudgets: {

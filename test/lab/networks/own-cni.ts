@@ -35,6 +35,7 @@ export function ownCni(): void {
         ]
         const script = `ip link add own.vxlan mtu ${mtu} up type vxlan id 7 dstport 4789 local ${local} remote ${remote}
         ip address add 10.42.${own}.0/32 dev own.vxlan; ip route add 10.42.${3 - own}.0/24 via 10.42.${3 - own}.0 dev own.vxlan onlink
+        nft 'table ip own { chain out { type nat hook postrouting priority 100; ip saddr 10.42.0.0/16 ip daddr != 10.42.0.0/16 masquerade; }; }'
         mkdir -p /etc/cni/net.d; cat >/etc/cni/net.d/10-own.conflist`
         const list = JSON.stringify({ name: 'own', cniVersion: '1.0.0', plugins })
         expect(await lab.exec(`h${own}`, ['sh', '-ec', script], list)).toMatchObject({ code: 0 })
@@ -42,7 +43,8 @@ export function ownCni(): void {
       await nodesReady(lab, said)
       await startWeb(lab)
       await podsReachEachOther(lab, said)
-      expect((await lab.await('ready', { timeoutMs: patience.timeout })).lacking).toEqual([])
+      const { lacking } = await lab.await('ready', { timeoutMs: patience.timeout / 4 })
+      expect(lacking, (await lab.exec('h2', ['muster', 'why'])).stdout).toEqual([])
     },
   )
 }
