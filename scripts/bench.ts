@@ -10,6 +10,7 @@ import { measureAddress } from './bench/address.ts'
 import { measureAlerts } from './bench/alerts.ts'
 import { measureAppApply, measureAppTransfer } from './bench/app-release.ts'
 import { measureApplication } from './bench/application.ts'
+import { measureBucket } from './bench/bucket.ts'
 import { measureFormation } from './bench/cluster.ts'
 import type { Figure } from './bench/figures.ts'
 import { formatFigures, overRuns } from './bench/figures.ts'
@@ -83,6 +84,7 @@ const measurements: Readonly<Record<string, () => Promise<readonly Figure[]> | r
   application: () => measureApplication(runs, k3s),
   alerts: () => measureAlerts(runs, bundle),
   fleet: () => measureFleet(runs, bundle),
+  bucket: () => measureBucket(runs, bundle),
   // These two need a Debian mirror the first time.
   image: () => measureImage(source, previous().source, runs),
   iso: () => measureIso(runs, { source, bundle }, previous()),

@@ -1,3 +1,4 @@
+import type { VolumeIntent } from './volume-resources.ts'
 import type { Resource } from './resources.ts'
 
 /** What is happening to an application. `running`, `failed` and `removed` are final. */
@@ -83,4 +84,6 @@ export interface AppChange {
 /** The release that is about to be uploaded. */
 export interface AppUpload {
   readonly id: string
+  /** A key for the site's bucket. The node then fetches the release itself, and asks for no chunks. */
+  readonly credentials?: VolumeIntent['credentials']
 }

@@ -1,3 +1,4 @@
+import type { S3Credentials } from '../core/model/volumes.ts'
 import type { AppChange } from '../api/app-resources.ts'
 import type { AppRecord } from './record.ts'
 import type { AppBlob, AppPart, AppRelease, PlatformImage } from './release.ts'
@@ -157,6 +158,7 @@ export interface AppPorts {
   /** Undefined without an off-site target for backups. */
   readonly offsite?:
     | {
+        /** @param bytes the pack's exact size */
         save(
           name: string,
           pack: () => AsyncIterable<Uint8Array>,
@@ -165,8 +167,16 @@ export interface AppPorts {
         ): Promise<void>
         /** Left out: every copy stays. */
         readonly retention?: { readonly count: number; remove(name: string): Promise<void> }
-        /** @param name the whole name if it is known, without which no bucket is asked */
-        find(ending: string, name: string | undefined, signal: AbortSignal): Promise<Pack | undefined>
+        /**
+         * @param name the whole name if it is known, without which no bucket is asked
+         * @param credentials in place of the site's own key for its bucket
+         */
+        find(
+          ending: string,
+          name: string | undefined,
+          signal: AbortSignal,
+          credentials?: S3Credentials,
+        ): Promise<Pack | undefined>
       }
     | undefined
 }

@@ -1,13 +1,10 @@
-import { chmodSync, existsSync, mkdirSync } from 'node:fs'
+import { chmodSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { MusterError } from '../errors/index.ts'
 import type { Invocation } from './command.ts'
 import { architectureNamed, architectures } from '../system/architectures.ts'
-import { replaceFile } from '../system/files.ts'
 import { cacheHome } from '../system/cache-home.ts'
-import type { Download } from '../system/download.ts'
-import { saveDownload } from './save-download.ts'
 
 /** The release that hints name. */
 export const k3sVersion = 'v1.36.3'
@@ -63,29 +60,22 @@ export async function k3sFile(
   const from = `${(environment['MUSTER_K3S_RELEASES'] || releases).replace(/\/+$/, '')}/${encodeURIComponent(tag)}`
   const { openUrl, shownUrl } = await import('../system/download.ts')
   const { connectionFault } = await import('../system/tunnel.ts')
-  const open = (asset: string): Promise<Download> =>
-    openUrl(`${from}/${asset}`, {
-      environment,
-      signal,
-      staysOnHttps: from.startsWith('https:'),
-      say: (line) => stderr.write(`${line}\n`),
-    })
+  const { downloadFile, requireChecksum } = await import('../system/download-file.ts')
+  const say = (line: string): void => void stderr.write(`${line}\n`)
+  const options = { environment, signal, say, staysOnHttps: from.startsWith('https:') }
   try {
-    const sums = await text((await open(`sha256sum-${architecture}.txt`)).body)
+    const sums = await text((await openUrl(`${from}/sha256sum-${architecture}.txt`, options)).body)
     const sum = sums
       .split('\n')
       .map((line) => line.trim().split(/\s+\*?/))
       .find(([, of]) => of === name)?.[0]
     if (sum === undefined) throw new Error(`the release has no checksum for ${name}`)
-    stderr.write(`downloading ${name} from release ${tag}\n`)
-    mkdirSync(directory, { recursive: true })
-    await replaceFile(path, async (part) => {
-      const found = await saveDownload(await open(name), part, signal, (line) =>
-        stderr.write(`${name}: ${line}\n`),
-      )
-      if (found !== sum) throw new Error(`the checksum of ${name} is ${found}, not ${sum}`)
+    say(`downloading ${name} from release ${tag}`)
+    const verify = async (part: string): Promise<void> => {
+      await requireChecksum(part, sum, name)
       if (file === 'program') chmodSync(part, 0o755)
-    })
+    }
+    await downloadFile(`${from}/${name}`, path, verify, options)
     return path
   } catch (error) {
     const detail = `${shownUrl(from)}: ${connectionFault(error)}`

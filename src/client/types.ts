@@ -158,6 +158,7 @@ export type WarningCode =
   | 'token-exposed'
   | 'data-not-rolled-back'
   | 'volume-not-saved'
+  | 'release-missing'
   | 'backup-on-node'
   | 'token-rotated'
   | 'vouchers-disabled'

@@ -18,8 +18,12 @@ import type { AppPorts, OpenPack } from '../apps/ports.ts'
 import { refused, unusable } from '../apps/release.ts'
 import { readStick } from '../apps/stick-files.ts'
 import type { AgentConfig } from '../config/index.ts'
+import type { S3Target } from '../core/ports.ts'
+import { MusterError } from '../errors/index.ts'
 import { exists, namesIn } from '../system/files.ts'
 import type { Environment } from '../system/proxy.ts'
+import { Refusal } from '../system/refusal.ts'
+import { monthOf, realTime } from '../system/time.ts'
 
 // Composition root of the agent's applications. Only a node that has met one loads it.
 
@@ -104,8 +108,8 @@ function offsiteOf(
   const directory = backup.directory === undefined ? undefined : join(root, backup.directory)
   const own = join(root, appPaths.directory)
   const { s3, keptReleases: count } = backup
-  /** Releases that only the directory still lacks. A retry must not upload them again. */
-  const inBucket = new Set<string>()
+  /** Releases that only the directory still lacks. A retry must not upload them again in the same month. */
+  const uploadedIn = new Map<string, string>()
   return {
     ...(directory !== undefined &&
       count !== undefined && {
@@ -122,36 +126,24 @@ function offsiteOf(
     async save(name, pack, bytes, signal) {
       const { requireRoom } = await import('../adapters/backups/offsite.ts')
       const write = async (path: string): Promise<void> => {
+        if (await exists(path)) return
         await requireRoom(dirname(path), own, bytes)
         await writeStream(path, pack(), 0o600)
       }
-      const upload = async (path: string): Promise<void> => {
-        if (s3 === undefined) return
+      const upload = async (target: S3Target): Promise<void> => {
+        if (uploadedIn.get(name) === monthOf(realTime)) return
         const { putObject } = await import('../adapters/backups/s3.ts')
-        await putObject(s3, { path, bytes: (await stat(path)).size, name, signal, environment })
+        await putObject(target, { open: pack, bytes, name, signal, environment })
+        uploadedIn.set(name, monthOf(realTime))
       }
-      const uploadFromHere = async (): Promise<void> => {
-        const path = join(own, 'offsite.app')
-        if (s3 === undefined) return
-        try {
-          await write(path)
-          await upload(path)
-        } finally {
-          await rm(path, { force: true })
-        }
-      }
-      if (directory === undefined) return uploadFromHere()
-      const path = join(directory, name)
-      try {
-        await onShare(directory, async () => (await exists(path)) || write(path))
-      } catch (error) {
-        if (!inBucket.has(name)) await uploadFromHere()
-        inBucket.add(name)
-        throw error
-      }
-      if (!inBucket.delete(name)) await onShare(directory, () => upload(path))
+      const results = await Promise.allSettled([
+        directory && onShare(directory, () => write(join(directory, name))),
+        s3 && upload(s3),
+      ])
+      for (const result of results) if (result.status === 'rejected') throw result.reason
+      uploadedIn.delete(name)
     },
-    async find(ending, whole, signal) {
+    async find(ending, whole, signal, credentials) {
       if (directory !== undefined) {
         const listing = onShare(directory, () => namesIn(directory))
         const names = await (s3 === undefined ? listing : listing.catch(() => []))
@@ -164,8 +156,12 @@ function offsiteOf(
       if (s3 === undefined || whole === undefined) return undefined
       const { getRange, sizeOf } = await import('../adapters/backups/s3.ts')
       const object = { name: whole, signal, environment }
-      const bytes = await sizeOf(s3, object)
-      const read = (offset: number, count: number): Promise<Buffer> => getRange(s3, object, offset, count)
+      const reader = { ...s3, ...credentials }
+      const bytes = await sizeOf(reader, object).catch((error: unknown) => {
+        if (credentials !== undefined || !(error instanceof Refusal) || error.status !== 403) throw error
+        throw new MusterError('ERR_APP_IN_BUCKET', { name: whole, detail: error.message }, { cause: error })
+      })
+      const read = (offset: number, count: number): Promise<Buffer> => getRange(reader, object, offset, count)
       return bytes === undefined ? undefined : openPack(whole, [{ bytes, read }])
     },
   }

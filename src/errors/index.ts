@@ -686,6 +686,11 @@ const catalogue = {
     hint: 'Free up space under /var/lib/rancher on that node, or make the images smaller. The running version was not changed.',
     exitCode: 1,
   },
+  ERR_APP_IN_BUCKET: {
+    message: "No reachable node has {name}, and the site's key may not read it from the bucket: {detail}.",
+    hint: 'Download that file with a key that may read the bucket, and pass it to `muster app apply`. `muster restore` and `muster recover` fetch it if you add --s3-credentials FILE.',
+    exitCode: 3,
+  },
   ERR_APP_MISSING: {
     message: 'No reachable node has release {release}.',
     hint: 'Supply it with `muster app apply`, or on a stick.',

@@ -31,10 +31,16 @@ export function sendRequest({ url, body, silence, ...rest }: Outgoing): Promise<
       })
     // The `timeout` option does not apply to a connection that is already open.
     if (silence)
-      request.setTimeout(silence.ms, () => (response ?? request).destroy(new Error(silence.message)))
+      request.setTimeout(silence.ms, () =>
+        (response ?? request).destroy(new Error(silence.message, { cause: timedOut() })),
+      )
     if (typeof body === 'function') Promise.resolve(body(request)).catch(reject)
     else request.end(body)
   })
+}
+
+function timedOut(): Error {
+  return Object.assign(new Error('timed out'), { code: 'ETIMEDOUT' })
 }
 
 /** The content of a `data:` URL. */

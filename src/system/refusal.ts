@@ -1,5 +1,4 @@
 import type { IncomingMessage } from 'node:http'
-import { setTimeout as sleep } from 'node:timers/promises'
 
 // What a server says when it does not serve a request: why, and when to come back.
 
@@ -8,15 +7,6 @@ const reasonLengthMax = 200
 
 /** The status is known already, so a body that stalls is not worth a long wait. */
 const bodyMsMax = 5_000
-
-/** Statuses after which the same request may succeed. */
-export const transientStatuses: readonly number[] = [408, 429, 500, 502, 503, 504]
-
-/** Pauses before the retries of a request. */
-export const retryPausesMs: readonly number[] = [500, 2_000, 5_000]
-
-/** A longer `Retry-After` is reported instead of awaited. */
-export const retryAfterMsMax = 60_000
 
 /** A response other than the expected one. */
 export class Refusal extends Error {
@@ -42,46 +32,6 @@ const askedMsMax = 3_600_000
 export function askedPauseMs(error: unknown): number {
   if (error instanceof Refusal) return Math.min(error.afterMs ?? 0, askedMsMax)
   return error instanceof Error ? askedPauseMs(error.cause) : 0
-}
-
-/** Repeats a request while the server is busy. If `signal` ends a pause, the last refusal is thrown. */
-export async function withRetries<T>(
-  attempt: () => Promise<T>,
-  signal: AbortSignal,
-  say?: (line: string) => void,
-): Promise<T> {
-  for (let failures = 0; ; failures++) {
-    try {
-      return await attempt()
-    } catch (error) {
-      if (!(error instanceof Refusal)) throw error
-      const { status, afterMs } = error
-      const pauseMs = Math.max(afterMs ?? 0, retryPausesMs[failures] ?? Number.POSITIVE_INFINITY)
-      if (pauseMs <= retryAfterMsMax && (afterMs !== undefined || transientStatuses.includes(status))) {
-        say?.(`${error.message}; retrying in ${Math.ceil(pauseMs / 1_000)} s`)
-        if (await sleep(pauseMs, true, { signal }).catch(() => false)) continue
-      }
-      if (afterMs) error.message += `; it asks to retry in ${Math.ceil(afterMs / 1_000)} s`
-      throw error
-    }
-  }
-}
-
-/** Repeats a read whose connection is reset, as happens for a moment when a balancer restarts. */
-export async function despiteResets<T>(read: () => Promise<T>, signal: AbortSignal): Promise<T> {
-  for (const pauseMs of retryPausesMs) {
-    try {
-      return await read()
-    } catch (error) {
-      if (!isReset(error) || !(await sleep(pauseMs, true, { signal }).catch(() => false))) throw error
-    }
-  }
-  return read()
-}
-
-function isReset(error: unknown): boolean {
-  if (!(error instanceof Error)) return false
-  return ['ECONNRESET', 'EPIPE'].includes((error as NodeJS.ErrnoException).code ?? '') || isReset(error.cause)
 }
 
 /** Consumes a response, and returns the beginning of its body. */

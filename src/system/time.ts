@@ -27,6 +27,11 @@ export const realTime: Time = {
     }),
 }
 
+/** Such as `2027-01`, in UTC. */
+export function monthOf(time: Pick<Time, 'wallMs'>): string {
+  return new Date(time.wallMs()).toISOString().slice(0, 7)
+}
+
 /** Calls `work` after a while, unless the returned function is called first. */
 export function later(time: Time, ms: number, work: () => void): () => void {
   const cancelled = new AbortController()

@@ -1,11 +1,18 @@
 // Opens TCP connections, directly or through an HTTP proxy, with errors that say which step failed.
 import type { IncomingMessage } from 'node:http'
-import { connect, isIP, type Socket } from 'node:net'
+import { connect, isIP, setDefaultAutoSelectFamilyAttemptTimeout, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { trustingContext } from './authorities.ts'
 import { sendRequest } from './http.ts'
 import { proxyUrl } from './proxy.ts'
 import { printable, Refusal } from './refusal.ts'
+
+/**
+ * Node abandons each of a name's addresses but the last after this time. Its own 250 ms are less than a satellite's round
+ * trip, while this allows for two lost SYNs. It is set for the process, because Node's own connection to a proxy has no option.
+ */
+const addressMsMax = 4_000
+setDefaultAutoSelectFamilyAttemptTimeout(addressMsMax)
 
 /** Runs one step of opening a connection. If it fails or is aborted, the socket is destroyed. */
 export async function step<Result>(

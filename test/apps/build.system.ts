@@ -258,7 +258,7 @@ it('fetches remote charts, dependencies, and the Helm of a second architecture',
   })
   await pushImage('both', tarOf({}), ['amd64', 'arm64'])
   const parts = `parts: [{ name: a, chart: cache, repo: "${repo}", version: 1.0.0 }, { name: b, chart: ./outer }]`
-  expect(await build(parts, '--arch', otherArchitecture)).toMatch(/checksum does not match/)
+  expect(await build(parts, '--arch', otherArchitecture)).toMatch(/the checksum of helm-.* is/)
   files[`${edition}.sha256sum`] = sha256(program)
   expect(await build(parts, '--arch', otherArchitecture)).toMatch(/1 image.*exit 0/s)
   await using delivery = await openDelivery(`${root}/shop.app`, {})

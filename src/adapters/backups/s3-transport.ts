@@ -5,7 +5,8 @@ import type { S3Target } from '../../core/ports.ts'
 import { sendRequest } from '../../system/http.ts'
 import { outboundAgent, unreached } from '../../system/outbound.ts'
 import { type Environment, proxyOf } from '../../system/proxy.ts'
-import { bodyStart, printable, reasonIn, Refusal, retryAfterMsMax } from '../../system/refusal.ts'
+import { bodyStart, printable, reasonIn, Refusal } from '../../system/refusal.ts'
+import { mayPass } from '../../system/retry.ts'
 
 // Carries the requests of AWS's client, so that they trust the system's CAs, use the proxy, and fail in muster's words.
 
@@ -24,6 +25,16 @@ export interface S3Response extends Pick<IncomingMessage, 'statusCode' | 'header
   readonly refusal?: Refusal
 }
 
+/** Hides a failure from the client, which would use up its retries within a second. */
+export class Unanswered extends Error {
+  readonly failure: Error
+
+  constructor(failure: Error) {
+    super(failure.message)
+    this.failure = failure
+  }
+}
+
 const silence = { ms: 120_000, message: 'it is not responding' }
 
 /** Not every server or proxy answers `Expect`. */
@@ -36,6 +47,7 @@ export class S3Transport {
   readonly #environment: Environment
   readonly #agent: Agent
   readonly #destroyed = new AbortController()
+  #sendsExpect = true
 
   constructor(target: S3Target, ofMachine: Environment) {
     const { endpoint, proxy } = target
@@ -56,11 +68,17 @@ export class S3Transport {
     request: SignedRequest,
     options: { abortSignal?: AbortSignal } = {},
   ): Promise<{ response: S3Response }> {
+    const sendsExpect = this.#sendsExpect
     const response = await this.#send(request, options.abortSignal ?? this.#destroyed.signal)
     const { statusCode = 0, headers } = response
     const isAccepted = statusCode >= 200 && statusCode < 300
     if (isAccepted && request.method !== 'PUT') return { response: { statusCode, headers, body: response } }
     const text = await bodyStart(response)
+    // Some proxies refuse `Expect` itself.
+    if (statusCode === 417 && sendsExpect) {
+      this.#sendsExpect = false
+      return this.handle(request, options)
+    }
     const body = Readable.from([Buffer.from(text)])
     if (isAccepted) {
       // Consoles and login portals answer every request with their page.
@@ -71,10 +89,7 @@ export class S3Transport {
       return { response: { statusCode, headers, body } }
     }
     const refusal = this.#refusalOf(response, text)
-    const { afterMs = 0 } = refusal
-    if (afterMs > 0) refusal.message += `; it asks to retry in ${Math.ceil(afterMs / 1_000)} s`
-    // The client would retry within seconds.
-    if (afterMs > retryAfterMsMax) throw refusal
+    if (mayPass(refusal)) throw new Unanswered(refusal)
     return { response: { statusCode, headers, body, refusal } }
   }
 
@@ -99,14 +114,16 @@ export class S3Transport {
       if (!request.destroyed) request.end(body)
     }
     const content =
-      method === 'PUT' ? { headers: { ...headers, expect: '100-continue' }, body: upload } : { headers, body }
+      method === 'PUT' && this.#sendsExpect
+        ? { headers: { ...headers, expect: '100-continue' }, body: upload }
+        : { headers, body }
     try {
       return await sendRequest({ url, method, agent: this.#agent, silence, signal, ...content })
     } catch (error) {
       const failure = unreached(url, this.#environment, error)
       if (this.#target.proxy === undefined && proxyOf(url, this.#ofMachine) !== undefined)
         failure.message += '; to use the proxy, set muster.backup.s3.proxy: true'
-      throw failure
+      throw new Unanswered(failure)
     }
   }
 

@@ -4,9 +4,9 @@ import type { S3Target } from '../../core/ports.ts'
 import { readPart, unlessMissing } from '../../system/files.ts'
 import { readBody } from '../../system/http.ts'
 import type { Environment } from '../../system/proxy.ts'
-import { despiteResets, Refusal } from '../../system/refusal.ts'
+import { Refusal } from '../../system/refusal.ts'
 import { type OffsiteInit, requireRoom } from './offsite.ts'
-import type { S3Pool } from './s3.ts'
+import type { S3Pool } from './s3-client.ts'
 import { onShare } from './share.ts'
 import { writeAtomically } from './write-file.ts'
 
@@ -77,13 +77,13 @@ export class StatusReader implements Disposable {
   async fromBucket(target: S3Target, name: string): Promise<StoredStatus> {
     const failures = (): readonly unknown[] => this.#failures.get(target.endpoint) ?? []
     if (failures().length >= failuresMax) throw failures()[0]
-    const s3 = await import('./s3.ts')
-    this.#pool ??= new s3.S3Pool()
+    const [s3, client] = await Promise.all([import('./s3.ts'), import('./s3-client.ts')])
+    this.#pool ??= new client.S3Pool()
     const limit = AbortSignal.timeout(objectMsMax)
     const signal = AbortSignal.any([this.#signal, limit])
     try {
-      const read = { name, signal, environment: this.#environment, pool: this.#pool }
-      const stored = await despiteResets(() => readBody(s3.getObject(target, read), this.#bytesMax), signal)
+      const read = { name, signal, environment: this.#environment, sender: this.#pool }
+      const stored = await readBody(s3.getObject(target, read), this.#bytesMax)
       this.#failures.delete(target.endpoint)
       return stored ?? 'oversized'
     } catch (cause) {

@@ -135,7 +135,16 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
     'POST /v1/apps': appRequest,
     'POST /v1/apps/diff': appRequest,
     'POST /v1/apps/upload': json(
-      z.strictObject({ id: z.string().regex(/^[\da-f]{64}$/) }),
+      z.strictObject({
+        id: z.string().regex(/^[\da-f]{64}$/),
+        credentials: z
+          .strictObject({
+            accessKeyId: z.string(),
+            secretAccessKey: z.string(),
+            sessionToken: z.string().optional(),
+          })
+          .optional(),
+      }),
       '{"id": "<hex>"}',
     ),
     'POST /v1/releases': async (incoming) => {

@@ -18,7 +18,7 @@ export const credentialsFlag: Readonly<Record<string, Flag>> = {
     group: 'Reading backups',
     type: 'string',
     value: 'FILE',
-    summary: 'read off-site volumes with the AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in this file',
+    summary: 'read the off-site bucket with the AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in this file',
   },
 }
 

@@ -1,18 +1,15 @@
 import { createHash } from 'node:crypto'
-import { mkdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { MusterError } from '../../errors/index.ts'
 import { openBase, type ReadOptions } from '../../os/image/base/read-base.ts'
 import { cacheHome } from '../../system/cache-home.ts'
-import { openUrl } from '../../system/download.ts'
-import { replaceFile } from '../../system/files.ts'
+import { downloadFile } from '../../system/download-file.ts'
 import { sha256 } from '../../system/sha256.ts'
 import { connectionFault } from '../../system/tunnel.ts'
 import { version } from '../../version.ts'
 import { archOf } from '../arch-flag.ts'
 import type { Invocation } from '../command.ts'
 import { extensionsOf, type Needs } from '../commands/image-build.ts'
-import { saveDownload } from '../save-download.ts'
 import { buildOnlyFlag } from './from-base.ts'
 import { published, type PublishedBase } from './published.ts'
 
@@ -72,13 +69,8 @@ async function cached(
     )
   )
     return path
-  const download = async (part: string): Promise<void> => {
-    mkdirSync(dirname(part), { recursive: true })
-    await saveDownload(await openUrl(url, options), part, signal, (line) => say(`${basename(url)}: ${line}`))
-    await verify(part, options)
-  }
   say(`downloading ${url}`)
-  await replaceFile(path, download, `${path}.${process.pid}`).catch((error: unknown) => {
+  await downloadFile(url, path, (part) => verify(part, options), options).catch((error: unknown) => {
     signal.throwIfAborted()
     const isOther = error instanceof MusterError && error.code === 'ERR_BASE_IMAGE'
     const detail = isOther ? 'the server sent no valid base image' : connectionFault(error)

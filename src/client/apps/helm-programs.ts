@@ -1,7 +1,7 @@
-import { existsSync } from 'node:fs'
-import { mkdir, readFile } from 'node:fs/promises'
-import { delimiter, dirname, join } from 'node:path'
-import { buffer, text } from 'node:stream/consumers'
+import { createReadStream, existsSync, rmSync, statSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { basename, delimiter, join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { writeStream } from '../../apps/pack.ts'
 import { runProgram } from '../../components/app-tools.ts'
 import { compareVersions } from '../../core/model/version.ts'
@@ -12,8 +12,8 @@ import { Spool } from '../../os/image/root/spool.ts'
 import { cacheHome } from '../../system/cache-home.ts'
 import { scratchDirectory } from '../../system/disposable.ts'
 import { openUrl, shownUrl } from '../../system/download.ts'
+import { downloadFile, requireChecksum } from '../../system/download-file.ts'
 import { isExecutable } from '../../system/files.ts'
-import { sha256 } from '../../system/sha256.ts'
 import { indexTar } from '../../system/tar-index.ts'
 import { connectionFault } from '../../system/tunnel.ts'
 import type { Build } from './build-context.ts'
@@ -93,13 +93,14 @@ async function download(edition: string, build: Build): Promise<string> {
   build.say(`downloading Helm ${edition}`)
   try {
     const sum = await text((await openUrl(`${url}.sha256sum`, build)).body)
-    const archive = await buffer((await openUrl(url, build)).body)
-    if (!sum.startsWith(sha256(archive))) throw new Error('its checksum does not match')
+    const archive = `${path}.tar.gz`
+    const verify = (part: string): Promise<void> => requireChecksum(part, sum.slice(0, 64), basename(url))
+    await downloadFile(url, archive, verify, build)
+    using _ = { [Symbol.dispose]: () => rmSync(archive, { force: true }) }
     using scratch = scratchDirectory(join(build.scratch, 'helm-'))
-    const plain = await new Spool(scratch.path).take(ReadableStream.from([archive]), archive.length)
+    const plain = await new Spool(scratch.path).take(createReadStream(archive), statSync(archive).size)
     const program = [...indexTar(plain)].find(({ name }) => /\/helm(\.exe)?$/.test(name))
     if (program === undefined) throw new Error('it does not contain the program')
-    await mkdir(dirname(path), { recursive: true })
     await writeStream(path, streamContent(program.content), 0o755)
     return path
   } catch (error) {

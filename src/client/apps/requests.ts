@@ -1,15 +1,15 @@
 import { join } from 'node:path'
-import type { AppDiff, AppItem, AppList, AppRequestBody } from '../../api/app-resources.ts'
+import type { AppDiff, AppItem, AppList, AppRequestBody, AppUpload } from '../../api/app-resources.ts'
 import { callRoute, streamRoute } from '../../api/call.ts'
 import { isChanging, isFinal, unsavedOpening } from '../../apps/record.ts'
 import { megabytes, refused } from '../../apps/release.ts'
 import type { AppAction } from '../../apps/request.ts'
-import { hasCode, MusterError, usage } from '../../errors/index.ts'
+import { hasCode, messageOf, MusterError, usage } from '../../errors/index.ts'
 import { namesIn } from '../../system/files.ts'
 import { didYouMean } from '../input.ts'
 import { sendChunks } from '../rollout/upload.ts'
 import type { Session } from '../session.ts'
-import type { AppChangeOptions, AppOptions } from '../types.ts'
+import type { AppChangeOptions, AppOptions, RestoreOptions } from '../types.ts'
 import { type Delivery, openDelivery, signAppRequest } from './delivery.ts'
 import { readClusterRollout } from '../rollout/requests.ts'
 
@@ -26,6 +26,10 @@ type Sign = (
   action: AppAction,
   after: AppItem | undefined,
 ) => { readonly serial: number; readonly body: AppRequestBody }
+
+interface Upload extends Pick<Delivery, 'read'>, Pick<AppUpload, 'credentials'> {
+  readonly release: Pick<Delivery['release'], 'id' | 'name' | 'version'>
+}
 
 export function listApps(session: Session): Promise<AppList> {
   return session.call('GET /v1/apps')
@@ -127,18 +131,43 @@ export async function endDelegations(
   return names
 }
 
-/** Uploads those releases in a directory that a restored site names: a backup contains none. */
-export async function supplyReleases(session: Session, directory: string): Promise<void> {
-  const files = (await namesIn(directory)).filter((name) => name.endsWith('.app'))
-  if (files.length === 0) return
+/** Brings back the releases that a restored site names, from a directory or the site's bucket: a backup contains none. */
+export async function supplyReleases(
+  session: Session,
+  { releases: directory, credentials }: Pick<RestoreOptions, 'releases' | 'credentials'>,
+): Promise<void> {
+  const files =
+    directory === undefined ? [] : (await namesIn(directory)).filter((name) => name.endsWith('.app'))
+  if (files.length === 0 && credentials === undefined) return
   await follow(session, '', {}, () => true)
-  const needed = (await listApps(session)).items.flatMap(({ running, previous }) => [
-    running?.release,
-    previous?.release,
-  ])
+  const { items } = await listApps(session)
+  const needed = new Map(
+    items.flatMap(({ name, running, previous }) =>
+      [previous, running].flatMap((each) =>
+        each === null
+          ? []
+          : [[each.release, { name, version: each.version, isRunning: each === running }] as const],
+      ),
+    ),
+  )
   for (const file of files) {
-    await using delivery = await openDelivery(join(directory, file), {}).catch(() => undefined)
-    if (delivery && needed.includes(delivery.release.id)) await upload(session, delivery)
+    await using delivery = await openDelivery(join(directory!, file), {}).catch(() => undefined)
+    if (delivery && needed.delete(delivery.release.id)) await upload(session, delivery)
+  }
+  for (const [id, { name, version, isRunning }] of credentials === undefined ? [] : needed) {
+    const read = (): never => {
+      throw refused('the node has asked for a chunk instead of reading the bucket')
+    }
+    await upload(session, { release: { id, name, version }, read, credentials }).catch((error: unknown) => {
+      session.signal.throwIfAborted()
+      const loss = isRunning
+        ? 'so its pods wait for `muster app apply`'
+        : 'so a rollback to it needs its file'
+      session.warn(
+        'release-missing',
+        `${name} ${version} could not be fetched from the bucket, ${loss}. ${messageOf(error)}`,
+      )
+    })
   }
 }
 
@@ -175,7 +204,7 @@ async function signerOf(session: Session, { backup: backsUp = true }: AppChangeO
 }
 
 /** A node takes one upload at a time. */
-async function upload(session: Session, delivery: Delivery): Promise<void> {
+async function upload(session: Session, delivery: Upload): Promise<void> {
   for (let tries = 0; ; tries++) {
     try {
       return await uploadOnce(session, delivery)
@@ -190,10 +219,11 @@ async function upload(session: Session, delivery: Delivery): Promise<void> {
 
 async function uploadOnce(
   session: Session,
-  { release: { id, name, version }, read }: Delivery,
+  { release: { id, name, version }, read, credentials }: Upload,
 ): Promise<void> {
+  const body = { id, ...(credentials && { credentials }) }
   let [sent, reportedAt] = [0, performance.now()]
-  await sendChunks(session, (signal) => streamRoute(session.socket, 'POST /v1/apps/upload', { id }, signal), {
+  await sendChunks(session, (signal) => streamRoute(session.socket, 'POST /v1/apps/upload', body, signal), {
     async read(chunk) {
       const bytes = await read(chunk)
       sent += bytes.length
@@ -204,13 +234,15 @@ async function uploadOnce(
       reportedAt = performance.now()
       session.emit({
         type: 'app-progress',
-        message: `uploading ${name} ${version}: ${Math.floor(100 * share)} %`,
+        message: `${credentials ? 'fetching' : 'uploading'} ${name} ${version}: ${Math.floor(100 * share)} %`,
       })
     },
   })
   session.emit({
     type: 'app-progress',
-    message: `uploaded ${name} ${version}: ${megabytes(sent)} were new to the node`,
+    message: credentials
+      ? `the site has ${name} ${version}`
+      : `uploaded ${name} ${version}: ${megabytes(sent)} were new to the node`,
   })
 }
 

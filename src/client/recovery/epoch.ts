@@ -302,8 +302,8 @@ async function followWithVolumes(
   const result = await followRestore(session, begun, options)
   const lost = (options.lost ?? []).flatMap((word) => matching(word, begun.items).map(({ name }) => name))
   const areBack = await recoverVolumes(session, lost, options, supply)
-  if (options.releases !== undefined)
-    await (await import('../apps/requests.ts')).supplyReleases(session, options.releases)
+  if (options.releases !== undefined || options.credentials !== undefined)
+    await (await import('../apps/requests.ts')).supplyReleases(session, options)
   return areBack ? result : { ...result, lacksVolumes: true }
 }
 

@@ -1,4 +1,4 @@
-import { retryAfterMsMax, retryPausesMs } from '../../system/refusal.ts'
+import { resumePausesMs, retryAfterMsMax, retryPausesMs } from '../../system/retry.ts'
 import type { RegistryReference } from './reference.ts'
 import { dockerHub } from './reference.ts'
 
@@ -29,6 +29,8 @@ export interface Patience {
   readonly silenceMs: number
   /** Pauses before the retries of a request. A download that makes progress starts over with the first. */
   readonly pausesMs: readonly number[]
+  /** The same after the link has broken in the middle of a blob. Default: `pausesMs`. */
+  readonly resumePausesMs?: readonly number[]
   /** A longer `Retry-After` is reported instead of awaited. */
   readonly retryAfterMsMax: number
 }
@@ -36,6 +38,7 @@ export interface Patience {
 export const defaultPatience: Patience = {
   silenceMs: 30_000,
   pausesMs: retryPausesMs,
+  resumePausesMs,
   retryAfterMsMax,
 }
 

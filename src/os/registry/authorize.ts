@@ -30,13 +30,16 @@ export async function authorize(
       : undefined
   const bearer = /\bbearer\s(.*)/i.exec(header)?.[1]
   if (bearer === undefined) return basic ?? { refusal: '' }
-  const parameter = (name: string): string => new RegExp(`\\b${name}="?([^",]*)`, 'i').exec(bearer)?.[1] ?? ''
+  const parameter = (name: string): string =>
+    new RegExp(`\\b${name}=(?:"([^"]*)|([^,]*))`, 'i').exec(bearer)?.slice(1).join('') ?? ''
   const realm = URL.parse(parameter('realm'))
   const faulty = (detail: string): MusterError =>
     new MusterError('ERR_REGISTRY_RESPONSE', { registry: url.host, detail: `its token service ${detail}` })
   // Credentials for an HTTPS registry never travel in the clear.
   if (realm === null || ![url.protocol, 'https:'].includes(realm.protocol)) throw faulty('has no HTTPS URL')
-  const query = { service: parameter('service'), scope }
+  // Only the server knows the repository's name if it serves it below a path, as Harbor does for a project.
+  const scopes = [...new Set([scope, ...parameter('scope').split(' ')])].filter(Boolean)
+  const service = parameter('service')
   let response: HttpResponse
   if (credentials !== undefined && 'identityToken' in credentials) {
     const grant = {
@@ -44,14 +47,15 @@ export async function authorize(
       client_id: 'muster',
       refresh_token: credentials.identityToken,
     }
-    const form = Buffer.from(new URLSearchParams({ ...query, ...grant }).toString())
+    const form = Buffer.from(new URLSearchParams({ service, scope: scopes.join(' '), ...grant }).toString())
     response = await send(realm, {
       method: 'POST',
       headers: { 'content-type': 'application/x-www-form-urlencoded' },
       body: { bytes: form.byteLength, open: () => [form] },
     })
   } else {
-    for (const [name, value] of Object.entries(query)) realm.searchParams.set(name, value)
+    realm.searchParams.set('service', service)
+    for (const each of scopes) realm.searchParams.append('scope', each)
     response = await send(realm, {}, basic)
   }
   const body = String((await readBody(response.message, tokenBytesMax)) ?? '')

@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MusterError } from '../../errors/index.ts'
 import { namingProxy } from '../../system/outbound.ts'
-import { bodyStart, reasonIn, Refusal, transientStatuses } from '../../system/refusal.ts'
+import { bodyStart, reasonIn, Refusal } from '../../system/refusal.ts'
+import { transientStatuses } from '../../system/retry.ts'
 import type { Credentials, Endpoint, HostTls, Patience, RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
 import { authorize } from './authorize.ts'
 import { isLoopback } from '../../system/proxy.ts'
-import type { HttpRequest, HttpResponse } from './transport.ts'
+import type { HttpRequest, HttpResponse, Logins } from './transport.ts'
 import { discard, failedUrlOf, isPermanent, Transport } from './transport.ts'
 
 /** What every operation on a registry takes. */
@@ -31,19 +32,20 @@ class Overloaded extends Refusal {
 export class Connection {
   readonly #endpoint: Endpoint
   readonly #options: RegistryOptions
-  readonly #scope: string
+  readonly #actions: string
   readonly #transport: Transport
   readonly #patience: Patience
   readonly #base: URL
   readonly #closing = new AbortController()
   readonly #signal: AbortSignal
-  #authorization: string | undefined
-  #credentials: Credentials | undefined
+  /** Both by origin: the server may redirect to another registry. */
+  readonly #logins = new Map<string, string>()
+  readonly #credentials = new Map<string, Credentials | undefined>()
 
   constructor(endpoint: Endpoint, actions: 'pull' | 'pull,push', options: RegistryOptions) {
     this.#endpoint = endpoint
     this.#options = options
-    this.#scope = `repository:${endpoint.repository}:${actions}`
+    this.#actions = actions
     this.#signal = AbortSignal.any([this.#closing.signal, ...(options.signal ? [options.signal] : [])])
     const { access } = options
     const tlsOf = (host: string): Promise<HostTls> =>
@@ -69,11 +71,12 @@ export class Connection {
     }
   }
 
-  /** Waits before the next attempt, or throws if there is to be none. */
-  async pauseAfter(error: unknown, failures: number): Promise<void> {
+  /** Waits before the next attempt, or throws if there is to be none. @param hasBegun whether a part of a blob has been moved */
+  async pauseAfter(error: unknown, failures: number, hasBegun = false): Promise<void> {
     this.#signal.throwIfAborted()
     if (error instanceof MusterError) throw error
-    const { pausesMs, retryAfterMsMax } = this.#patience
+    const { pausesMs: usualMs, resumePausesMs = usualMs, retryAfterMsMax } = this.#patience
+    const pausesMs = hasBegun && !(error instanceof Overloaded) ? resumePausesMs : usualMs
     const askedMs = [error, (error as Error).cause].find((each) => each instanceof Refusal)?.afterMs
     const pauseMs = Math.max(askedMs ?? 0, pausesMs[failures] ?? Number.POSITIVE_INFINITY)
     const [registry, detail] = [this.host, this.#detailOf(error)]
@@ -95,7 +98,8 @@ export class Connection {
    */
   async request(path: string, request: HttpRequest = {}): Promise<HttpResponse> {
     let response = await this.#sendTo(path, request)
-    if (response.status === 401 && response.url.origin === this.#base.origin) {
+    for (const asked = new Set<string>(); this.#asksForLogin(response) && !asked.has(response.url.origin);) {
+      asked.add(response.url.origin)
       await this.#logIn(response)
       response = await this.#sendTo(path, request)
     }
@@ -103,8 +107,9 @@ export class Connection {
     if (status === 404) discard(message)
     if (status < 300 || status === 404) return response
     const body = await bodyStart(message)
-    // Credentials do not go to the target of a redirect, so they cannot be what it refuses.
-    if ((status === 401 || status === 403) && url.origin === this.#base.origin) throw this.#denied(body)
+    // A registry's storage gets no credentials, so they cannot be what it refuses.
+    if ((status === 401 || status === 403) && (this.#isOwn(url) || this.#logins.has(url.origin)))
+      throw this.#denied(url, body)
     const text = `${this.#referral(url)}it answered with status ${status}${this.#reasonIn(body)}`
     const detail = namingProxy(text, url, this.#options.access.environment)
     throw new MusterError(
@@ -114,34 +119,67 @@ export class Connection {
     )
   }
 
+  /** The same for a request that changes the repository. Its response is consumed. */
+  async write(path: string, request: HttpRequest): Promise<HttpResponse> {
+    const response = await this.request(path, request)
+    response.message.resume()
+    if (response.status !== 404) return response
+    const detail = path.includes('://')
+      ? 'it has dropped the upload'
+      : 'the repository does not exist, and must be created first'
+    const cause = new Refusal(detail, response.message)
+    throw new MusterError('ERR_REGISTRY_RESPONSE', { registry: this.host, detail }, { cause })
+  }
+
   close(): Promise<void> {
     this.#closing.abort()
     return this.#transport.close()
   }
 
+  #isOwn({ origin }: URL): boolean {
+    return origin === this.#base.origin
+  }
+
+  #asksForLogin({ status, url, message }: HttpResponse): boolean {
+    return (
+      status === 401 &&
+      (this.#isOwn(url) || /^(basic|bearer)\b/i.test(message.headers['www-authenticate'] ?? ''))
+    )
+  }
+
+  /** The host and the repository whose credentials count at a URL. */
+  #placeOf(url: URL): { readonly registry: string; readonly repository: string } {
+    const { repository } = this.#endpoint
+    if (this.#isOwn(url)) return { registry: this.host, repository }
+    const named = /^\/v2\/(.+)\/(?:blobs|manifests)\//.exec(url.pathname)?.[1]
+    return { registry: url.host, repository: named ?? repository }
+  }
+
   async #logIn({ url, message }: HttpResponse): Promise<void> {
     const body = await bodyStart(message)
-    const credentials = await this.#options.access.credentialsOf(this.host, this.#endpoint.repository)
-    this.#credentials = credentials
+    const { registry, repository } = this.#placeOf(url)
+    const credentials = await this.#options.access.credentialsOf(registry, repository)
+    this.#credentials.set(url.origin, credentials)
     const challenge = {
       header: message.headers['www-authenticate'] ?? '',
       url,
-      scope: this.#scope,
+      scope: `repository:${repository}:${this.#actions}`,
       credentials,
     }
-    const answer = await authorize(challenge, (...all) => this.#send(...all))
-    if (typeof answer !== 'string') throw this.#denied(answer.refusal || body)
-    this.#authorization = answer
+    const answer = await authorize(challenge, (realm, request, login) =>
+      this.#send(realm, request, new Map([[realm.origin, login]])),
+    )
+    if (typeof answer !== 'string') throw this.#denied(url, answer.refusal || body)
+    this.#logins.set(url.origin, answer)
   }
 
-  #denied(body: string): MusterError {
+  #denied(url: URL, body: string): MusterError {
     const cause =
-      this.#credentials === undefined
+      this.#credentials.get(url.origin) === undefined
         ? 'this machine has no credentials for it'
         : 'the credentials are wrong or lack the permission'
     return new MusterError('ERR_REGISTRY_DENIED', {
-      registry: this.host,
-      repository: this.#endpoint.repository,
+      ...this.#placeOf(url),
       detail: cause + this.#reasonIn(body),
     })
   }
@@ -154,9 +192,13 @@ export class Connection {
   }
 
   #reasonIn(body: string): string {
-    const login = this.#credentials
-    const secret = login && ('password' in login ? login.password : login.identityToken)
-    return reasonIn(body, [secret ?? '', this.#authorization?.split(' ')[1] ?? ''])
+    const secrets = [...this.#credentials.values()].flatMap((login) =>
+      login === undefined ? [] : 'password' in login ? login.password : login.identityToken,
+    )
+    return reasonIn(body, [
+      ...secrets,
+      ...[...this.#logins.values()].map((header) => header.split(' ')[1] ?? ''),
+    ])
   }
 
   #referral({ host }: URL): string {
@@ -168,11 +210,7 @@ export class Connection {
     const { mirrorOf } = this.#endpoint
     if (mirrorOf !== undefined) url.searchParams.set('ns', mirrorOf)
     try {
-      return await this.#send(
-        url,
-        request,
-        url.origin === this.#base.origin ? this.#authorization : undefined,
-      )
+      return await this.#send(url, request, this.#logins)
     } catch (error) {
       // As with Docker and containerd, a registry on this very machine may do without TLS.
       const mayBePlain = isLoopback(url) || this.#options.access.allowsPlainHttp === true
@@ -182,8 +220,8 @@ export class Connection {
     }
   }
 
-  async #send(url: URL, request: HttpRequest, authorization?: string): Promise<HttpResponse> {
-    const response = await this.#transport.send(url, request, authorization)
+  async #send(url: URL, request: HttpRequest, logins: Logins): Promise<HttpResponse> {
+    const response = await this.#transport.send(url, request, logins)
     if (!transientStatuses.includes(response.status)) return response
     throw new Overloaded(response, this.#reasonIn(await bodyStart(response.message)))
   }

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { MusterError } from '../../errors/index.ts'
 import { readBody } from '../../system/http.ts'
+import { type Cursor, type Leg, resumed, startOf } from '../../system/resume.ts'
 import type { DiskRegion } from '../ports.ts'
 import { collect } from '../releases/offer.ts'
 import type { Endpoint } from './access.ts'
@@ -11,7 +12,6 @@ import type { Descriptor, OciArchitecture, OciIndex, OciManifest } from './manif
 import { digestOf, mediaTypes, parseOciManifest } from './manifest.ts'
 import type { RegistryReference } from './reference.ts'
 import { canonicalHost, referenceText } from './reference.ts'
-import { discard } from './transport.ts'
 
 /** The limit that the distribution specification recommends. */
 const manifestBytesMax = 4 * 1_024 * 1_024
@@ -153,38 +153,22 @@ export class Repository {
     throw mostTelling(errors)
   }
 
-  async *#download(
+  #download(
     connection: Connection,
     { digest, size }: Descriptor,
-    cursor: { at: number; readonly end: number },
+    cursor: Cursor,
   ): AsyncGenerator<Uint8Array> {
-    for (let failures = 0; cursor.at < cursor.end; failures++) {
-      try {
-        const isWhole = cursor.at === 0 && cursor.end === size
-        const headers = isWhole ? {} : { range: `bytes=${cursor.at}-${cursor.end - 1}` }
-        const { status, message } = await connection.request(`blobs/${digest}`, { headers })
-        if (status === 404) throw this.#missing(digest, connection)
-        // A server may ignore the range, and send everything.
-        let position = status === 206 ? Number(/\d+/.exec(message.headers['content-range'] ?? '')?.[0]) : 0
-        if (!(position <= cursor.at)) {
-          discard(message)
-          throw new Error('it sent another range than the requested one')
-        }
-        for await (const part of message as AsyncIterable<Buffer>) {
-          const wanted = part.subarray(Math.max(0, cursor.at - position), Math.max(0, cursor.end - position))
-          position += part.byteLength
-          cursor.at += wanted.byteLength
-          if (wanted.byteLength > 0) {
-            failures = 0
-            yield wanted
-          }
-          if (position > cursor.end) return
-        }
-        if (cursor.at < cursor.end) throw new Error('the connection was closed early')
-      } catch (error) {
-        if (cursor.at < cursor.end) await connection.pauseAfter(error, failures)
-      }
+    const from = cursor.at
+    const open = async (): Promise<Leg> => {
+      const isWhole = cursor.at === 0 && cursor.end === size
+      const headers = isWhole ? {} : { range: `bytes=${cursor.at}-${cursor.end - 1}` }
+      const { status, message } = await connection.request(`blobs/${digest}`, { headers })
+      if (status === 404) throw this.#missing(digest, connection)
+      return { start: startOf(status, message.headers['content-range']), body: message }
     }
+    return resumed(cursor, open, (error, failures) =>
+      connection.pauseAfter(error, failures, cursor.at > from),
+    )
   }
 
   #missing(name: string, { host }: Connection): MusterError {

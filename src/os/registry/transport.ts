@@ -8,7 +8,7 @@ import type { RegistryAccess } from './access.ts'
 import { defaultPatience } from './access.ts'
 
 export interface HttpRequest {
-  readonly method?: 'GET' | 'HEAD' | 'POST' | 'PUT'
+  readonly method?: 'GET' | 'HEAD' | 'PATCH' | 'POST' | 'PUT'
   readonly headers?: Readonly<Record<string, string>>
   /** Called again for each attempt. */
   readonly body?: { readonly bytes: number; open(): AsyncIterable<Uint8Array> | Iterable<Uint8Array> }
@@ -20,6 +20,9 @@ export interface HttpResponse {
   readonly url: URL
   readonly message: IncomingMessage
 }
+
+/** `Authorization` headers by origin. */
+export type Logins = ReadonlyMap<string, string | undefined>
 
 const redirectsMax = 5
 
@@ -34,12 +37,12 @@ export class Transport {
     this.#signal = signal
   }
 
-  /** Sends a request and follows redirects. `authorization` goes to the first origin only. */
-  async send(first: URL, request: HttpRequest, authorization?: string): Promise<HttpResponse> {
+  /** Sends a request and follows redirects. Each origin gets only its own login. */
+  async send(first: URL, request: HttpRequest, logins: Logins): Promise<HttpResponse> {
     let url = first
     for (let redirects = 0; ; redirects++) {
-      const isOwn = authorization !== undefined && url.origin === first.origin
-      const headers = { ...request.headers, ...(isOwn ? { authorization } : {}) }
+      const authorization = logins.get(url.origin)
+      const headers = { ...request.headers, ...(authorization && { authorization }) }
       const message = await this.#sendOnce(url, { ...request, headers }, first.host).catch(noteUrl(url))
       const {
         statusCode: status = 0,
@@ -71,7 +74,10 @@ export class Transport {
     const agent = this.#agents.get(url.origin) ?? this.#createAgent(url, registry)
     this.#agents.set(url.origin, agent)
     const { silenceMs } = this.#access.patience ?? defaultPatience
-    const length = method === 'PUT' || method === 'POST' ? { 'content-length': body?.bytes ?? 0 } : {}
+    const length =
+      body !== undefined || method === 'PUT' || method === 'POST'
+        ? { 'content-length': body?.bytes ?? 0 }
+        : {}
     return sendRequest({
       url,
       method: method ?? 'GET',

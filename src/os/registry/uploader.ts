@@ -1,6 +1,6 @@
 import { fieldsOf, parseJson, textOf } from '../../core/model/json.ts'
-import { MusterError } from '../../errors/index.ts'
 import { defaultPatience, endpointOf } from './access.ts'
+import { type Blob, BlobUpload } from './blob-upload.ts'
 import type { RegistryOptions } from './connection.ts'
 import { Connection } from './connection.ts'
 import type { Descriptor } from './manifest.ts'
@@ -8,12 +8,8 @@ import { digestOf, mediaTypes } from './manifest.ts'
 import type { RegistryReference } from './reference.ts'
 import type { FetchedManifest } from './repository.ts'
 import { fetchManifest } from './repository.ts'
-import type { HttpRequest, HttpResponse } from './transport.ts'
 
-/** The content of a blob. */
-export interface Blob extends Descriptor {
-  readonly open: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>
-}
+export type { Blob } from './blob-upload.ts'
 
 /** A registry is silent while it moves a large upload into its storage. */
 const commitMsMax = 300_000
@@ -36,19 +32,7 @@ export class Uploader {
 
   /** Uploads a blob, unless the repository has it. */
   async putBlob({ open, ...descriptor }: Blob): Promise<Descriptor> {
-    const { digest, size } = descriptor
-    await this.#connection.retrying(async () => {
-      const known = await this.#connection.request(`blobs/${digest}`, { method: 'HEAD' })
-      known.message.resume()
-      if (known.status !== 404) return
-      const { url, message } = await this.#write('blobs/uploads/', { method: 'POST' })
-      const target = URL.parse(message.headers.location ?? '', url.href)
-      if (target === null || ![url.protocol, 'https:'].includes(target.protocol))
-        throw this.#refused('it asks for an upload without HTTPS')
-      target.search += `${target.search === '' ? '' : '&'}digest=${digest}`
-      const headers = { 'content-type': 'application/octet-stream' }
-      await this.#write(target.href, { method: 'PUT', headers, body: { bytes: size, open } })
-    })
+    await new BlobUpload(this.#connection, { open, ...descriptor }).run()
     return descriptor
   }
 
@@ -66,7 +50,7 @@ export class Uploader {
   async #putManifest({ open, ...descriptor }: Blob, tag: string | undefined): Promise<Descriptor> {
     const { digest, mediaType, size } = descriptor
     await this.#connection.retrying(() =>
-      this.#write(`manifests/${tag ?? digest}`, {
+      this.#connection.write(`manifests/${tag ?? digest}`, {
         method: 'PUT',
         headers: { 'content-type': mediaType },
         body: { bytes: size, open },
@@ -82,17 +66,5 @@ export class Uploader {
 
   close(): Promise<void> {
     return this.#connection.close()
-  }
-
-  async #write(path: string, request: HttpRequest): Promise<HttpResponse> {
-    const response = await this.#connection.request(path, request)
-    response.message.resume()
-    if (response.status === 404)
-      throw this.#refused('the repository does not exist, and must be created first')
-    return response
-  }
-
-  #refused(detail: string): MusterError {
-    return new MusterError('ERR_REGISTRY_RESPONSE', { registry: this.#connection.host, detail })
   }
 }

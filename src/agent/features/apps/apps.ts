@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
-import type { AppDiff, AppItem, AppList, AppRequestBody } from '../../../api/app-resources.ts'
+import type { AppDiff, AppItem, AppList, AppRequestBody, AppUpload } from '../../../api/app-resources.ts'
 import { apiVersion } from '../../../api/resources.ts'
 import type { OperationItem } from '../../../api/site-resources.ts'
 import { appPaths } from '../../../apps/places.ts'
@@ -54,7 +54,7 @@ export interface Apps {
   list(): Promise<AppList>
   submit(body: AppRequestBody): Promise<AppList>
   diff(body: AppRequestBody): Promise<AppDiff>
-  receive(release: Hash, response: ServerResponse): Promise<void>
+  receive(upload: AppUpload, response: ServerResponse): Promise<void>
 }
 
 /** Ties the parts of this folder together, and starts their controllers. */
@@ -123,8 +123,12 @@ export async function openApps(context: Context, neighbours: Neighbours): Promis
     list: () => exchange.list().then(listOf, () => listOf(memory.announcement.items, 'cache')),
     submit: async (body) => listOf(await exchange.submit(decoded(body))),
     diff: async (body) => exchange.diff(decoded(body)),
-    receive: (release, response) =>
-      neighbours.intake.receiveWith(response, time, (work) => library.receive(release, work)),
+    receive: ({ id, credentials }, response) =>
+      neighbours.intake.receiveWith(response, time, async (work) =>
+        credentials === undefined
+          ? library.receive(id, work)
+          : library.retrieve(id, { items: await exchange.list(), credentials }, work),
+      ),
   }
 }
 

@@ -54,7 +54,7 @@ export function appsFeature(context: Context, neighbours: Neighbours): AppsFeatu
       'GET /v1/apps': async () => (await load()).list(),
       'POST /v1/apps': async (body) => (await load()).submit(body),
       'POST /v1/apps/diff': async (body) => (await load()).diff(body),
-      'POST /v1/apps/upload': async ({ id }, response) => (await load()).receive(id, response),
+      'POST /v1/apps/upload': async (body, response) => (await load()).receive(body, response),
     },
   }
 }

@@ -1,8 +1,9 @@
-import type { AppVersion } from '../../../api/app-resources.ts'
+import type { AppItem, AppVersion } from '../../../api/app-resources.ts'
 import type { AppPorts } from '../../../apps/ports.ts'
 import { type AppBlob, type AppRelease, blobsOf, type ReadChunk, readRelease } from '../../../apps/release.ts'
 import type { AppStore, Download } from '../../../apps/store.ts'
 import type { Hash } from '../../../core/model/ids.ts'
+import type { S3Credentials } from '../../../core/model/volumes.ts'
 import { hasCode, MusterError } from '../../../errors/index.ts'
 import { sha256 } from '../../../system/sha256.ts'
 import { ChunkFetcher } from '../../chunk-fetcher.ts'
@@ -17,6 +18,12 @@ interface LibraryInit
   extends Situated, Pick<AppPorts, 'offsite'>, Uses<'chunks' | 'time' | 'crypto' | 'self' | 'signal'> {
   readonly appStore: AppStore
   readonly memory: Memory
+}
+
+/** What finds a release in a bucket: the applications that name it, and a key that may read. */
+interface OffsiteCopy {
+  readonly items: readonly AppItem[]
+  readonly credentials?: S3Credentials
 }
 
 export function offsiteName(app: string, { version, release }: AppVersion): string {
@@ -66,6 +73,11 @@ export class Library {
   /** Takes a release into the site, for all its architectures. */
   async receive(id: Hash, download: Download): Promise<void> {
     await this.get(id, blobsOf, download)
+  }
+
+  /** The same from peers, or else from the off-site copy. */
+  async retrieve(id: Hash, copy: OffsiteCopy, download: Omit<Download, 'fetch'>): Promise<void> {
+    await this.receive(id, { ...download, fetch: this.#fromSite(id, copy, download.signal) })
   }
 
   /** Makes sure that these blobs of a release are on the disk. Throws ERR_APP_MISSING, ERR_APP_DISK. */
@@ -135,13 +147,14 @@ export class Library {
   }
 
   /** From peers, servers first, or else from the off-site copy. */
-  #fromSite(release: Hash): ReadChunk {
-    const { chunks, time, situation, self, signal, offsite, memory } = this.#init
+  #fromSite(release: Hash, given?: OffsiteCopy, signal = this.#init.signal): ReadChunk {
+    const { chunks, time, situation, self, offsite, memory } = this.#init
     const peers = (situation()?.nodes ?? [])
       .filter(({ id }) => id !== self)
       .toSorted((a, b) => Number(b.isServer) - Number(a.isServer))
     const fetcher = new ChunkFetcher({ chunks, time, sources: () => peers.map(({ id }) => id) }, 'stored')
-    const [name] = memory.announcement.items.flatMap((item) =>
+    const { items, credentials } = given ?? { items: memory.announcement.items }
+    const [name] = items.flatMap((item) =>
       [item.running, item.previous].flatMap((each) =>
         each?.release === release ? offsiteName(item.name, each) : [],
       ),
@@ -150,7 +163,7 @@ export class Library {
     return async (id) => {
       const bytes =
         (copy ? undefined : await fetcher.download(id, signal)) ??
-        (await (await (copy ??= offsite?.find(offsiteEnding(release), name, signal)))?.read(id))
+        (await (await (copy ??= offsite?.find(offsiteEnding(release), name, signal, credentials)))?.read(id))
       if (bytes === undefined) throw new MusterError('ERR_APP_MISSING', { release: release.slice(0, 16) })
       return bytes
     }

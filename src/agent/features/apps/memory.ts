@@ -12,7 +12,8 @@ interface Kept {
   readonly announcement: Announcement
   /** The held releases whose images this node has had. */
   readonly imported: readonly Hash[]
-  readonly copiedOffsite: readonly Hash[]
+  /** The month in which this node has last copied each release off-site. */
+  readonly offsiteMonths: Readonly<Record<Hash, string>>
   /** With `muster.backup.keep_releases`: this node's copies in the off-site directory, the oldest first. */
   readonly offsiteFiles?: readonly { readonly app: string; readonly release: Hash; readonly name: string }[]
 }
@@ -21,7 +22,7 @@ interface Kept {
 export class Memory {
   readonly #cache: JsonCache<Kept>
   readonly #time: Time
-  #kept: Kept = { announcement: { items: [], held: [], serials: {} }, imported: [], copiedOffsite: [] }
+  #kept: Kept = { announcement: { items: [], held: [], serials: {} }, imported: [], offsiteMonths: {} }
   #heardAt = Number.NEGATIVE_INFINITY
   #saving = Promise.resolve()
 

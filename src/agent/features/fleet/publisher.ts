@@ -6,6 +6,7 @@ import { boolean, ownState } from '../../../core/model/codec.ts'
 import { type ConditionDraft, draft } from '../../../core/status/condition-log.ts'
 import { sentence } from '../../../core/status/phrases.ts'
 import { messageOf } from '../../../errors/index.ts'
+import { backoffMs } from '../../../system/backoff.ts'
 import { askedPauseMs } from '../../../system/refusal.ts'
 import { type Controller, Wakeup } from '../../runtime/controller.ts'
 import type { Uses } from '../../runtime/feature.ts'
@@ -13,6 +14,9 @@ import { liveNodes } from '../alerts/peers.ts'
 import type { SiteObserver } from '../site/observer.ts'
 
 const answerCodec = ownState({ isWriting: boolean })
+
+/** The pause after a first failure. It grows up to the interval. */
+const retryMs = 1_000
 
 export interface PublisherInit extends Uses<'self' | 'glance' | 'view' | 'token' | 'time' | 'signal'> {
   readonly intervalMs: number
@@ -29,6 +33,7 @@ export class Publisher implements Controller {
   readonly #init: PublisherInit
   #offered: SiteStatus | undefined
   #written: { readonly at: number; readonly news: string } | undefined
+  #failures = 0
   #retryAt = Number.NEGATIVE_INFINITY
 
   constructor(init: PublisherInit) {
@@ -67,12 +72,13 @@ export class Publisher implements Controller {
   }
 
   async #write(status: SiteStatus, news: string): Promise<void> {
-    const { self, view, token, writeStatus, time, signal } = this.#init
+    const { self, view, token, writeStatus, time, signal, intervalMs } = this.#init
     const { networkId, secrets } = view()
     const content = signStatus(status, secrets[0] === undefined ? token.secret : fromHex(secrets[0]))
     try {
       await writeStatus({ name: statusName(networkId), content, writer: self }, signal)
       this.#written = { at: time.now(), news }
+      this.#failures = 0
       this.condition = draft(
         'StatusPublished',
         'true',
@@ -80,8 +86,9 @@ export class Publisher implements Controller {
         "The off-site target has the site's status.",
       )
     } catch (error) {
+      const pauseMs = backoffMs({ firstMs: retryMs, maxMs: intervalMs }, this.#failures++)
       this.#written = undefined
-      this.#retryAt = time.now() + askedPauseMs(error)
+      this.#retryAt = time.now() + Math.max(askedPauseMs(error), pauseMs)
       this.condition = draft(
         'StatusPublished',
         'false',

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import type { AbsentPacks, OffsiteTarget, S3Credentials } from '../../../../core/model/volumes.ts'
 import { readBody } from '../../../../system/http.ts'
 import { JsonCache } from '../../../../system/json-cache.ts'
+import { monthOf } from '../../../../system/time.ts'
 import { faultOf } from '../work.ts'
 import { type Catalog, catalogBytesMax, readCatalog } from './catalog.ts'
 import type { Parts } from './parts.ts'
@@ -72,7 +73,7 @@ export async function upload(
   { time, signal }: Parts,
   bring?: AbsentPacks['bring'],
 ): Promise<void> {
-  const month = target.remove ? '' : new Date(time.wallMs()).toISOString().slice(0, 8)
+  const month = target.remove ? '' : `${monthOf(time)}-`
   const folder = `${folderOf(catalog.claim)}/${month}${catalog.id}`
   const place = `${target.address}/${folder}`
   const memory = memoryOf(repository, target)
