@@ -6,6 +6,7 @@ import { callAgent } from '../../src/api/call.ts'
 import { k3sVersion } from '../../src/cli/k3s-release.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import { descendantsOf } from '../../src/lab/processes.ts'
+import { readIfPossible } from '../../src/system/files.ts'
 import { startMinio } from '../../test/support/minio.ts'
 import { createNetLab, type NetHost } from '../../test/support/netns.ts'
 import type { Figure } from './figures.ts'
@@ -42,7 +43,9 @@ export async function measureBucket(runs: number, bundle: string): Promise<reado
       await sleep(5_000)
     }
     await sleep(restMs)
-    return sharedMegabytes([agent.child.pid!, ...descendantsOf(agent.child.pid!)])
+    const isMuster = (pid: number): boolean =>
+      readIfPossible(`/proc/${pid}/cmdline`)?.includes(bundle) === true
+    return sharedMegabytes([agent.child.pid!, ...descendantsOf(agent.child.pid!).filter(isMuster)])
   }
   const all = await Promise.all(
     lab.hosts

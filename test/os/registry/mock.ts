@@ -22,6 +22,7 @@ export class MockRegistry implements AsyncDisposable {
   intercept: Interception = () => false
   /** Media types that it refuses in a manifest, as GitLab does. */
   unknownTypes: RegExp | undefined
+  readonly #uploads = new Map<string, Buffer[]>()
   readonly #server = createServer((request, response) => void this.#answer(request, response))
 
   static async start(): Promise<MockRegistry> {
@@ -51,7 +52,13 @@ export class MockRegistry implements AsyncDisposable {
     if (this.intercept(request, response)) return
     const { pathname, searchParams } = new URL(request.url ?? '', 'http://registry')
     const name = searchParams.get('digest') ?? pathname.split('/').at(-1)!
-    if (request.method === 'POST') return void response.writeHead(202, { location: 'upload?state=1' }).end()
+    const upload = this.#uploads.get(searchParams.get('state') ?? '')
+    if (request.method === 'POST') {
+      const state = String(this.#uploads.size + 1)
+      this.#uploads.set(state, [])
+      return void response.writeHead(202, { location: `upload?state=${state}` }).end()
+    }
+    if (upload !== undefined && request.method !== 'PUT') return continueUpload(upload, request, response)
     if (request.method === 'PUT') {
       const body = await buffer(request).catch(() => undefined)
       const unknown = pathname.includes('/manifests/') && this.unknownTypes?.exec(String(body))?.[0]
@@ -61,7 +68,7 @@ export class MockRegistry implements AsyncDisposable {
         ]
         return void response.writeHead(400).end(JSON.stringify({ errors }))
       }
-      if (body !== undefined) this.put('', body, name)
+      if (body !== undefined) this.put('', Buffer.concat([...(upload ?? []), body]), name)
       return void response.writeHead(201).end()
     }
     const bytes = this.stored.get(name)
@@ -72,6 +79,16 @@ export class MockRegistry implements AsyncDisposable {
     response.writeHead(206, { 'content-range': `bytes ${from}-${to}/${bytes.byteLength}` })
     response.end(bytes.subarray(Number(from), Number(to) + 1))
   }
+}
+
+/** Takes a chunk, of which it keeps whatever arrives, or reports the state of an upload. */
+function continueUpload(upload: Buffer[], request: IncomingMessage, response: ServerResponse): void {
+  const stored = (): number => upload.reduce((sum, { length }) => sum + length, 0)
+  const answer = (status: number): void =>
+    void response.writeHead(status, { location: request.url, range: `0-${Math.max(0, stored() - 1)}` }).end()
+  if (request.method === 'GET') answer(204)
+  else if (Number.parseInt(request.headers['content-range'] ?? '') !== stored()) answer(416)
+  else request.on('data', (part: Buffer) => upload.push(part)).on('end', () => answer(202))
 }
 
 /** No settings, and hardly any patience. */
