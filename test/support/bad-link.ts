@@ -8,7 +8,6 @@ export interface LinkFaults {
   readonly breaksAt?: readonly number[]
   /** For how long every connection is reset after a break. */
   readonly outageMs?: number
-  readonly onBreak?: () => void
 }
 
 /** Carries connections to a port on loopback, with faults. */
@@ -60,7 +59,6 @@ export class BadLink {
         from.resetAndDestroy()
         this.breaksAt.shift()
         this.#downUntil = performance.now() + (this.#faults.outageMs ?? 0)
-        this.#faults.onBreak?.()
       })
     }
     pass(client, server)

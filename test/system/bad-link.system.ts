@@ -191,6 +191,7 @@ const others: Readonly<Record<string, string>> = {
   'system/tunnel.ts': 'shared by all that use a proxy',
   'adapters/backups/s3-transport.ts': 'shared by the clients of a bucket',
   'os/registry/transport.ts': 'shared by the clients of a registry',
+  'adapters/tun/process/client.ts': "the forwarder's socket",
   'api/call.ts': "the agent's socket",
   'adapters/k3s/etcd-snapshot.ts': 'the own node',
   'adapters/k3s/local-https.ts': 'the own cluster',

@@ -3,32 +3,43 @@ import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import {
-  copyFileSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { copyFileSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer, text as readText } from 'node:stream/consumers'
+import {
+  type BucketLifecycleConfiguration,
+  HeadObjectCommand,
+  ListObjectsV2Command,
+  PutBucketLifecycleConfigurationCommand,
+  S3Client,
+} from '@aws-sdk/client-s3'
 import { AwsV4Signer } from 'aws4fetch'
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { writeRelease } from '../../simulations/sequences/site/apps.ts'
+import { copyOffsite } from '../../src/adapters/backups/offsite.ts'
+import { S3Pool } from '../../src/adapters/backups/s3-client.ts'
 import { getObject, listFolders, putObject } from '../../src/adapters/backups/s3.ts'
 import { StatusReader, writeStatus } from '../../src/adapters/backups/status-files.ts'
+import { bucketTarget } from '../../src/adapters/backups/volume-targets.ts'
 import { fetchBytes } from '../../src/adapters/fetch.ts'
-import { appPaths } from '../../src/apps/places.ts'
-import { readRelease } from '../../src/apps/release.ts'
+import { Library } from '../../src/agent/features/apps/library.ts'
+import { Memory } from '../../src/agent/features/apps/memory.ts'
+import { offsiteCopies } from '../../src/agent/features/apps/offsite.ts'
+import { Intake } from '../../src/agent/features/rollouts/intake.ts'
+import type { AppItem } from '../../src/api/app-resources.ts'
+import { openPackFiles } from '../../src/apps/pack.ts'
+import { blobsOf } from '../../src/apps/release.ts'
 import { releaseIn } from '../../src/apps/request.ts'
+import { AppStore } from '../../src/apps/store.ts'
+import { supplyReleases } from '../../src/client/apps/requests.ts'
+import { Session } from '../../src/client/session.ts'
 import { verifier } from '../../src/components/app-tools.ts'
 import { createAppPorts } from '../../src/components/apps.ts'
 import type { S3Target } from '../../src/core/ports.ts'
 import { sendRequest } from '../../src/system/http.ts'
+import { realTime } from '../../src/system/time.ts'
+import { contextWith, onePass, serveRoutes } from '../support/controllers.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { provideMinio } from '../support/tools.ts'
 import { freePort } from '../../src/lab/vm/free-port.ts'
@@ -40,6 +51,10 @@ const credentials = { accessKeyId: 'north', secretAccessKey: 'very/secret+key', 
 /** Small enough for one write, so that no refusal comes in the middle of it. */
 const content = randomBytes(1_000)
 const patience = { timeout: 60_000 * timeFactor, interval: 100 }
+const guide = readFileSync(join(import.meta.dirname, '../../docs/guides/backups.md'), 'utf8')
+const [writerPolicy = '', readerPolicy = '', lifecycle = ''] = [...guide.matchAll(/```json\n(.*?)```/gs)].map(
+  ([, text]) => text,
+)
 let [endpoint, proxy] = ['', '']
 
 function start(program: string, words: readonly string[], env: NodeJS.ProcessEnv = process.env): void {
@@ -64,12 +79,10 @@ async function administer(
   return text
 }
 
-/** A key with a session token, as single sign-on gives, that may do only this. */
+/** A key with a session token, as single sign-on gives, that may do only what the policy allows. */
 async function temporaryKey(
-  action: string,
+  Policy: string,
 ): Promise<Pick<S3Target, 'accessKeyId' | 'secretAccessKey' | 'sessionToken'>> {
-  const Statement = [{ Effect: 'Allow', Action: [action], Resource: ['arn:aws:s3:::*'] }]
-  const Policy = JSON.stringify({ Version: '2012-10-17', Statement })
   const form = String(new URLSearchParams({ Action: 'AssumeRole', Version: '2011-06-15', Policy }))
   const headers = { 'content-type': 'application/x-www-form-urlencoded' }
   const answer = await administer('/', headers, form, { method: 'POST', service: 'sts' })
@@ -83,10 +96,11 @@ async function temporaryKey(
 
 const proxyLog = (): string => readFileSync(at('proxy.log'), 'utf8')
 
-function put(changes: Partial<S3Target> = {}, HTTPS_PROXY = ''): Promise<void> {
+async function put(changes: Partial<S3Target> = {}, HTTPS_PROXY = ''): Promise<void> {
   const upload = { path: at('backup'), bytes: content.length, name: 'one.age', environment: { HTTPS_PROXY } }
   const target = { ...credentials, endpoint, bucket: 'locked', prefix: '', ...changes }
-  return putObject(target, { ...upload, signal: new AbortController().signal })
+  using sender = new S3Pool()
+  await putObject(target, { ...upload, sender, signal: new AbortController().signal })
 }
 
 beforeAll(async () => {
@@ -143,9 +157,10 @@ it('uploads in parts to a locked bucket, with a temporary key that may only put,
   const large = randomBytes(11 * 2 ** 20)
   writeFileSync(at('large'), large)
   const owner = { ...credentials, endpoint, bucket: 'locked', prefix: 'köln (1)' }
+  using sender = new S3Pool()
   const [writer, object] = [
-    { ...owner, ...(await temporaryKey('s3:PutObject')) },
-    { name: 'a+b.age', signal: new AbortController().signal },
+    { ...owner, ...(await temporaryKey(writerPolicy.replace('site-backups/hamburg', 'locked'))) },
+    { name: 'a+b.age', signal: new AbortController().signal, sender },
   ]
   using _ = { [Symbol.dispose]: () => void vi.useRealTimers() }
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 2 * 3_600_000 })
@@ -167,19 +182,103 @@ it('lists more folders than one page holds', async () => {
   expect(await listFolders(target, { name: 'volumes', signal: new AbortController().signal })).toEqual(names)
 })
 
-it('gets a release back from the bucket', async () => {
+it("keeps and returns etcd, volumes and releases with the guide's policies and lifecycle rule", async () => {
   copyFileSync(at('public.crt'), at('store.crt'))
   const { signal } = new AbortController()
-  const backup = { s3: { ...credentials, endpoint, bucket: 'locked', prefix: 'north' } }
-  const { offsite } = createAppPorts({ root: directory, k3sPath: '', config: { backup } as never }, {})
-  const file = readFileSync(await writeRelease(at('shop.app'), '1'))
-  mkdirSync(at(appPaths.directory), { recursive: true })
-  await offsite!.save('shop-1+2-a.app', () => ReadableStream.from([file]), file.length, signal)
-  expect(await offsite!.find('-b.app', 'shop-1+2-b.app', signal)).toBeUndefined()
-  const pack = await offsite!.find('-a.app', 'shop-1+2-a.app', signal)
-  expect(await readRelease(releaseIn(pack!.head.apps[0]!)!, pack!.read, verifier)).toMatchObject({
-    version: '1',
+  const [, bucket = '', prefix = ''] = /bucket: (\S+)\s+prefix: (\S+)/.exec(guide)!
+  const requestHandler = { httpsAgent: { ca: readFileSync(at('public.crt')) } }
+  const owner = new S3Client({
+    endpoint,
+    region: credentials.region,
+    credentials,
+    forcePathStyle: true,
+    requestHandler,
   })
+  running.defer(() => owner.destroy())
+  await administer(`/${bucket}`, {})
+  await administer(
+    `/${bucket}?versioning`,
+    {},
+    '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>',
+  )
+  const rules = JSON.parse(lifecycle) as BucketLifecycleConfiguration
+  await owner.send(
+    new PutBucketLifecycleConfigurationCommand({ Bucket: bucket, LifecycleConfiguration: rules }),
+  )
+  const s3 = { ...credentials, endpoint, bucket, prefix, ...(await temporaryKey(writerPolicy)) }
+  const readerKey = await temporaryKey(readerPolicy)
+  const reader = { ...s3, ...readerKey }
+
+  const manifest = { bytes: content.length, clusterId: 'c', epoch: 0, revision: 1 }
+  await copyOffsite({ id: 'i', path: at('backup'), manifest } as never, { s3 } as never, { signal } as never)
+  expect(await buffer(getObject(reader, { name: 'muster-c-e000-r000000000001-i.age', signal }))).toEqual(
+    content,
+  )
+
+  await bucketTarget(s3, {}).put('volumes/shop_db/one/pack', at('backup'), signal)
+  await expect(bucketTarget(s3, {}).folders('volumes/shop_db', signal)).rejects.toThrow('403 AccessDenied')
+  expect(await bucketTarget(reader, {}).folders('volumes/shop_db', signal)).toEqual(['one'])
+  expect(await buffer(bucketTarget(reader, {}).get('volumes/shop_db/one/pack', signal))).toEqual(content)
+
+  // It takes two parts.
+  const pack = await openPackFiles('shop', [await writeRelease(at('shop.app'), '1', randomBytes(6e6))])
+  const id = releaseIn(pack.head.apps[0]!)!
+  const versions = {
+    running: { release: id, version: '1+2' },
+    previous: { release: 'f'.repeat(64), version: '0' },
+  }
+  const items = [{ name: 'shop', ...versions }] as unknown as AppItem[]
+  const { offsite } = createAppPorts(
+    { root: directory, k3sPath: '', config: { backup: { s3 } } as never },
+    {},
+  )
+  const nodeAt = async (name: string) => {
+    const [appStore, memory] = [
+      await AppStore.open(at(name)),
+      await Memory.open(at(`${name}.json`), realTime),
+    ]
+    await memory.hear({ items, held: [], serials: {} })
+    const base = {
+      ...contextWith({ signal, crypto: verifier }),
+      offsite,
+      appStore,
+      memory,
+      situation: () => undefined,
+    }
+    return { ...base, library: new Library(base) }
+  }
+  const [lost, fresh] = [await nodeAt('lost'), await nodeAt('fresh')]
+  await lost.library.receive(id, { fetch: pack.read, signal })
+  const coordinator = { records: [{ name: 'shop', ...versions, wanted: null }] } as never
+  await offsiteCopies({ ...lost, coordinator }).reconcile(onePass)
+  await expect(fresh.library.get(id, blobsOf)).rejects.toMatchObject({ code: 'ERR_APP_IN_BUCKET' })
+  const intake = new Intake({} as never, {} as never)
+  const socket = await serveRoutes({
+    'GET /v1/apps': () => ({ source: 'cluster', items }) as never,
+    'POST /v1/apps/upload': (body, response) =>
+      intake.receiveWith(response, realTime, (work) =>
+        fresh.library.retrieve(body.id, { items, credentials: body.credentials! }, work),
+      ),
+  })
+  const warnings: string[] = []
+  const session = new Session({ socket } as never, {
+    onEvent: (event) => event.type === 'warning' && warnings.push(event.message),
+  })
+  await supplyReleases(session, { credentials: readerKey })
+  expect(blobsOf(await fresh.library.get(id, blobsOf)).map((blob) => fresh.appStore.has(blob))).not.toContain(
+    false,
+  )
+  expect(warnings).toEqual([expect.stringContaining('shop 0 could not be fetched')])
+
+  // MinIO says when the rule will delete an object. The next complete copy comes within a month, and may be late.
+  const { Contents: stored = [] } = await owner.send(new ListObjectsV2Command({ Bucket: bucket }))
+  expect(stored).toHaveLength(3)
+  for (const { Key } of stored) {
+    const { Expiration: expiry = '' } = await owner.send(new HeadObjectCommand({ Bucket: bucket, Key }))
+    expect(Date.parse(/expiry-date="([^"]*)/.exec(expiry)![1]!) - Date.now()).toBeGreaterThan(
+      2 * 31 * 86_400_000,
+    )
+  }
 })
 
 it('replaces a status in a locked bucket through the proxy, and reads it over one tunnel', async () => {
@@ -196,7 +295,7 @@ it('replaces a status in a locked bucket through the proxy, and reads it over on
     proxyLog()
       .slice(before)
       .match(/CONNECT 0\.0\.0\.0/g),
-  ).toHaveLength(3)
+  ).toHaveLength(2)
 })
 
 it('uses the proxy for downloads, and for uploads only on request', async () => {

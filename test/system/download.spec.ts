@@ -110,6 +110,25 @@ it('sends the login of a URL to its own server only, and decompresses', async ()
   expect(logins).toEqual([`Basic ${btoa('me:secret')}`, undefined])
 })
 
+it.each([
+  ['a strong ETag', { etag: '"1"' }, 'abcd', 'bytes=2-', 'abcd'],
+  ['a weak ETag', { etag: 'W/"1"' }, 'abcd', undefined, 'abcd'],
+  ['no validator, and another file', {}, 'ABCD', undefined, 'has changed'],
+  ['a shorter file', { etag: '"1"' }, 'a', 'bytes=2-', 'has changed'],
+])(
+  'continues a broken body from a server that ignores ranges, with %s',
+  async (_, headers, later, range, result) => {
+    server.intercept = (_, response) =>
+      server.requests.length > 1
+        ? response.end(later)
+        : response
+            .writeHead(200, { ...headers, 'content-length': 4 })
+            .write('ab', () => response.socket?.end()) || true
+    expect(await get().catch(String)).toContain(result)
+    expect(server.requests[1]!.headers.range).toBe(range)
+  },
+)
+
 it('reads a data URL', async () => {
   expect(String(await fetchBytes('data:,a%20b', 60_000))).toBe('a b')
 })

@@ -10,7 +10,9 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { AwsV4Signer } from 'aws4fetch'
 import { afterAll, expect, it, vi } from 'vitest'
-import { putObject } from '../../../src/adapters/backups/s3.ts'
+import { S3Pool } from '../../../src/adapters/backups/s3-client.ts'
+import { S3Process } from '../../../src/adapters/backups/s3-process.ts'
+import { getObject, putObject } from '../../../src/adapters/backups/s3.ts'
 import { Job } from '../../../src/agent/features/backups/job.ts'
 import type { Invocation } from '../../../src/cli/command.ts'
 import { fleetAccessOf } from '../../../src/cli/fleet/access.ts'
@@ -63,6 +65,7 @@ const upload = {
   path: join(directory, 'file'),
   bytes: content.length,
   name: 'one.age',
+  sender: new S3Pool(),
   signal: new AbortController().signal,
 }
 writeFileSync(upload.path, content)
@@ -75,13 +78,15 @@ const target: S3Target = {
 }
 
 afterAll(() => {
+  upload.sender[Symbol.dispose]()
   server.close()
   rmSync(directory, { recursive: true })
 })
 
 it("uploads a file with a valid signature, whatever is set for AWS's tools", async () => {
   for (const name of ['AWS_USE_FIPS_ENDPOINT', 'AWS_USE_DUALSTACK_ENDPOINT']) vi.stubEnv(name, 'true')
-  await putObject(target, upload)
+  using sender = new S3Pool()
+  await putObject(target, { ...upload, sender })
   expect(objects.get('/b1/sites/köln (1)/one.age')?.equals(content)).toBe(true)
 })
 
@@ -143,10 +148,12 @@ it('is not repeated before the time that the server asks for', async () => {
   await using busy = await MockRegistry.start()
   busy.intercept = (request, response) =>
     request.resume().on('end', () => response.writeHead(503, { 'retry-after': '600' }).end())
+  // The wait must also get out of an agent's child process.
+  const sender = new S3Process()
   let now = 0
   const job = new Job({ now: () => now, retryMs: 1, onError: () => undefined })
   for (now of [0, 599_000, 600_000]) {
-    job.offer(() => putObject({ ...target, endpoint: `http://${busy.host}` }, upload))
+    job.offer(() => putObject({ ...target, endpoint: `http://${busy.host}` }, { ...upload, sender }))
     await job.settled
   }
   expect(busy.requests).toHaveLength(2)
@@ -165,7 +172,13 @@ it('names the cause of a failed part, although the key may not remove the others
     methods.push(request.method!)
     return request.resume().on('end', () => response.writeHead(status).end(text))
   }
-  const large = { name: 'large', content: Buffer.alloc(6e6), bytes: 6e6, signal: upload.signal }
+  const large = {
+    name: 'large',
+    content: Buffer.alloc(6e6),
+    bytes: 6e6,
+    signal: upload.signal,
+    sender: upload.sender,
+  }
   await expect(putObject({ ...target, endpoint: `http://${full.host}` }, large)).rejects.toThrow(
     '400 QuotaExceeded',
   )
@@ -182,14 +195,68 @@ it.each([
     const body = request.method !== 'POST' ? '' : request.url!.includes('uploadId') ? text : begun
     return request.resume().on('end', () => response.writeHead(200, { etag: '"1"' }).end(body))
   }
-  const large = { name: 'large', content: Buffer.alloc(6e6), bytes: 6e6, signal: upload.signal }
+  const large = {
+    name: 'large',
+    content: Buffer.alloc(6e6),
+    bytes: 6e6,
+    signal: upload.signal,
+    sender: upload.sender,
+  }
   await expect(putObject({ ...target, endpoint: `http://${server.host}` }, large)).rejects.toThrow(cause)
 })
 
-it('repeats an upload whose connection is reset', async () => {
-  await using shaky = await MockRegistry.start()
-  shaky.intercept = (request, response) =>
-    request.resume().on('end', () => (shaky.requests.length === 1 ? response.destroy() : response.end()))
-  await putObject({ ...target, endpoint: `http://${shaky.host}` }, upload)
-  expect(shaky.requests).toHaveLength(2)
+it('sends nothing that some providers and proxies refuse', async () => {
+  await using picky = await MockRegistry.start()
+  picky.intercept = (request, response) => {
+    const status = request.url!.includes('?') ? 400 : request.headers.expect ? 417 : 200
+    return request.resume().on('end', () => response.writeHead(status).end())
+  }
+  await putObject({ ...target, endpoint: `http://${picky.host}` }, upload)
+  expect(picky.requests).toHaveLength(2)
+})
+
+it.each([
+  ['only the missing part', 0, ['begin', '1', '2', '2', 'complete']],
+  ['every part that has changed', 1, ['begin', '1', '2', '1', '2', 'complete']],
+  [
+    'everything, if the bucket has dropped the parts',
+    0,
+    ['begin', '1', '2', '2', 'begin', '1', '2', 'complete'],
+  ],
+])('sends %s after a long outage', async (name, byte, expected) => {
+  await using bucket = await MockRegistry.start()
+  const [steps, outage] = [[] as string[], new AbortController()]
+  bucket.intercept = (request, response) => {
+    const query = new URL(request.url!, 'http://bucket').searchParams
+    steps.push(query.get('partNumber') ?? (query.has('uploads') ? 'begin' : 'complete'))
+    if (steps.length === 3) return (outage.abort(), true)
+    const isDropped = steps.length === 4 && name.includes('dropped')
+    const text = isDropped
+      ? '<Error><Code>NoSuchUpload</Code></Error>'
+      : '<Result><UploadId>1</UploadId><ETag>1</ETag></Result>'
+    return request
+      .resume()
+      .on('end', () => response.writeHead(isDropped ? 404 : 200, { etag: '1' }).end(text))
+  }
+  const put = (first: number, signal: AbortSignal): Promise<void> =>
+    putObject(
+      { ...target, endpoint: `http://${bucket.host}` },
+      { name, content: Buffer.alloc(6e6).fill(first, 0, 1), bytes: 6e6, signal, sender: upload.sender },
+    )
+  await expect(put(0, outage.signal)).rejects.toThrow('abort')
+  await put(byte, upload.signal)
+  expect(steps).toEqual(expected)
+})
+
+it('does not join two versions of an object', async () => {
+  await using bucket = await MockRegistry.start()
+  bucket.intercept = ({ headers }, response) =>
+    headers.range === undefined
+      ? response
+          .writeHead(200, { etag: '1', 'content-length': 4 })
+          .write('ab', () => response.socket?.end()) || true
+      : response.writeHead(206, { etag: '2', 'content-range': 'bytes 2-3/4' }).end('CD')
+  await expect(buffer(getObject({ ...target, endpoint: `http://${bucket.host}` }, upload))).rejects.toThrow(
+    'has changed',
+  )
 })

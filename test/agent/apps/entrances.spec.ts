@@ -11,6 +11,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import {
   appPortsOf,
@@ -143,6 +144,33 @@ it('a node that no peer can give a release finds it under the name of its off-si
   const { release } = site.record().running!
   const library = new Library({ ...fresh, offsite })
   expect(await library.get(release, blobsOf)).toMatchObject({ version: '2' })
+})
+
+it('copies a running release every month, and backs off during an outage of days', async () => {
+  const [site, dayMs] = [await newSite(), 86_400_000]
+  await site.plug(await site.signed('2'))
+  const attempts: number[] = []
+  const offsite: AppPorts['offsite'] = {
+    async save(_, pack, bytes) {
+      if (attempts.push(site.clock.now() / dayMs) === 1) expect(await buffer(pack())).toHaveLength(bytes)
+      if (site.clock.now() >= 31 * dayMs && site.clock.now() < 33 * dayMs) throw new Error('no uplink')
+    },
+    find: async () => undefined,
+  }
+  const controller = offsiteCopies({ ...site, offsite })
+  let failedPasses = 0
+  for (const [days, everyMs] of [
+    [31, dayMs],
+    [34, 600_000],
+    [70, dayMs],
+  ] as const)
+    for (; site.clock.now() < days * dayMs; await site.clock.pass(everyMs))
+      await Promise.resolve(controller.reconcile(onePass)).catch(() => failedPasses++)
+  const isInOutage = (day: number): boolean => day >= 31 && day < 33
+  expect(attempts.filter((day) => !isInOutage(day)).map(Math.floor)).toEqual([0, 33, 59])
+  expect(attempts.filter(isInOutage).length).toBeLessThan(60)
+  // The failure stays visible between the attempts.
+  expect(failedPasses).toBeGreaterThanOrEqual(2 * 144)
 })
 
 it('keep_releases deletes the oldest off-site copies, and none that a rollback needs', async () => {

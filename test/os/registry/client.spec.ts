@@ -232,16 +232,40 @@ describe('credentials', () => {
       const isValid =
         (headers.authorization ?? '').startsWith('Bearer t') &&
         !(url.includes(layerDigest) && asked.length === 1)
-      const challenge = `Bearer realm="http://${registry.host}/token",service="s",scope="other"`
+      const challenge = `Bearer realm="http://${registry.host}/token",service="s",scope="repository:proxy/os:pull,push"`
       return !isValid && response.writeHead(401, { 'www-authenticate': challenge }).end()
     }
     expect(await pull({ credentialsOf })).toBe(true)
     expect(asked).toEqual(
-      Array.from({ length: 2 }, () => `${basic} /token?service=s&scope=repository:os:pull `),
+      Array.from(
+        { length: 2 },
+        () => `${basic} /token?service=s&scope=repository:os:pull&scope=repository:proxy/os:pull,push `,
+      ),
     )
     expect(await pull({ credentialsOf: async () => ({ identityToken: 'refresh' }) })).toBe(true)
     expect(asked.at(-1)).toMatch(/grant_type=refresh_token.*refresh_token=refresh$/)
   })
+
+  it.each([login, undefined])(
+    'of the registry to which another one redirects are its own: %o',
+    async (own) => {
+      await using front = await MockRegistry.start()
+      front.intercept = ({ headers, url }, response) =>
+        headers.authorization === `Basic ${btoa('front:front')}`
+          ? response.writeHead(307, { location: `http://${registry.host}${url}` }).end()
+          : response.writeHead(401, { 'www-authenticate': 'Basic realm="r"' }).end()
+      const challenge = { 'www-authenticate': `Bearer realm="http://${registry.host}/token"` }
+      registry.intercept = ({ url, headers }, response) =>
+        url!.startsWith('/token')
+          ? response.end('{"token":"t"}')
+          : headers.authorization !== 'Bearer t' && response.writeHead(401, challenge).end()
+      const credentialsOf: RegistryAccess['credentialsOf'] = async (host) =>
+        host === front.host ? { username: 'front', password: 'front' } : own
+      expect(await pull({ credentialsOf }, `${front.host}/os:stable`)).toBe(true)
+      const logins = registry.requests.map(({ headers }) => headers.authorization)
+      expect(new Set(logins)).toEqual(new Set([undefined, own && basic, 'Bearer t']))
+    },
+  )
 
   it('are not called wrong if a token was anonymous', async () => {
     const challenge = { 'www-authenticate': `Bearer realm="http://${registry.host}/token"` }

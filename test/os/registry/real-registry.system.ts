@@ -1,4 +1,5 @@
 // Proves push and pull against Debian's docker-registry with TLS and a password. test/vm/any-linux.vm.ts has cosign.
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -11,12 +12,16 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { architectureOfMachine } from '../../../src/os/install/machine-facts.ts'
 import { pushImage } from '../../../src/os/install/push-image.ts'
 import { openInRegistry } from '../../../src/os/install/registries.ts'
+import { Repository } from '../../../src/os/registry/repository.ts'
+import { blobOf, Uploader } from '../../../src/os/registry/uploader.ts'
 import { collect } from '../../../src/os/releases/offer.ts'
+import { closing } from '../../../src/system/disposable.ts'
+import { BadLink } from '../../support/bad-link.ts'
 import type { TestRegistry } from '../../support/registry.ts'
 import { hasRegistry, startRegistry } from '../../support/registry.ts'
 import { skipNote } from '../../support/skip-note.ts'
 import { fakeImage } from '../install/support/fake-image.ts'
-import { imageKey, writeImage } from './mock.ts'
+import { imageKey, plainAccess, writeImage } from './mock.ts'
 
 const image = fakeImage({ version: '1', architecture: architectureOfMachine() })
 
@@ -43,6 +48,22 @@ describe.skipIf(!hasRegistry)(
       vi.unstubAllEnvs()
       rmSync(root, { recursive: true })
       await registry[Symbol.asyncDispose]()
+    })
+
+    it('takes a blob in chunks after its upload has broken, and again after a chunk has', async () => {
+      const link = new BadLink(Number(registry.host.split(':')[1]), { breaksAt: [1e6, 6e6] })
+      await using entrance = await link.listen()
+      const access = {
+        ...plainAccess,
+        patience: { ...plainAccess.patience!, pausesMs: [100, 100, 100] },
+        credentialsOf: async () => registry.login,
+        tlsOf: async () => ({ authorities: [registry.certificate] }),
+      }
+      const [reference, content] = [{ registry: entrance.host, repository: 'large' }, randomBytes(9e6)]
+      await using uploader = closing(new Uploader(reference, { access }))
+      await using repository = closing(new Repository(reference, { access }))
+      expect(content.equals(await repository.read(await uploader.putBlob(blobOf('', content))))).toBe(true)
+      expect(registry.requests().filter(({ method }) => method === 'PATCH').length).toBeGreaterThanOrEqual(4)
     })
 
     it('serves a node by its registries.yaml, through the proxy of its k3s', async () => {

@@ -4,7 +4,8 @@ import { registerHooks } from 'node:module'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
-import type { Invocation } from '../../../src/cli/command.ts'
+import { FlagValues, type Invocation } from '../../../src/cli/command.ts'
+import { buildFlags } from '../../../src/cli/commands/image-build.ts'
 import type { S3Target } from '../../../src/core/ports.ts'
 import type { RegistryAccess } from '../../../src/os/registry/access.ts'
 import { sha256 } from '../../../src/system/sha256.ts'
@@ -40,6 +41,25 @@ interface Client {
 const { signal } = new AbortController()
 const options = { environment: {}, signal }
 const bucketAt = ({ bucket, host }: Place): S3Target => ({ ...bucket, endpoint: `http://${host}` })
+const problem = {
+  id: 'a',
+  name: 'NodeDown',
+  reason: '',
+  severity: 'critical',
+  node: 'a',
+  nodeId: '',
+  message: '',
+  hint: '',
+}
+const alert = {
+  ...problem,
+  sequence: 1,
+  delivered: 0,
+  startMs: 0,
+  endMs: null,
+  flaps: 0,
+  minority: '',
+} as never
 const access: RegistryAccess = {
   mirrorsOf: () => [],
   credentialsOf: async () => undefined,
@@ -49,7 +69,10 @@ const access: RegistryAccess = {
 }
 
 function invocationWith(environment: Record<string, string>): Invocation {
-  const flags = { isSet: () => false, text: () => undefined, texts: () => [] }
+  const defaults = Object.entries(buildFlags).flatMap(([name, flag]) =>
+    flag.default === undefined ? [] : [[name, [flag.default]] as const],
+  )
+  const flags = new FlagValues(new Map(defaults))
   return { flags, signal, terminal: { environment, stderr: new PassThrough() } } as unknown as Invocation
 }
 
@@ -80,7 +103,7 @@ export const clients: Readonly<Record<string, Client>> = {
     server: 'web',
     covers: ['agent/features/alerts/receivers.ts'],
     isInLoop: true,
-    run: async (place) => (await receiversAt(place)).notify([]),
+    run: async (place) => (await receiversAt(place)).notify([alert]),
   },
   heartbeat: {
     server: 'web',
