@@ -7,5 +7,5 @@ if (command === 'forwarder' && directory?.startsWith('/') === true)
   void import('../agent/forwarder.ts').then(({ runForwarder }) => runForwarder(directory))
 // The agent starts this one while it uses its bucket.
 else if (command === 'bucket-client' && process.connected)
-  void import('../components/bucket-client.ts').then(({ runBucketClient }) => runBucketClient())
+  void import('../agent/bucket-client.ts').then(({ runBucketClient }) => runBucketClient())
 else void import('./this-process.ts').then(({ runThisProcess }) => runThisProcess())

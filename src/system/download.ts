@@ -5,7 +5,7 @@ import { sendRequest } from './http.ts'
 import { namingProxy, outboundAgent, unreached } from './outbound.ts'
 import { type Environment, proxyOf } from './proxy.ts'
 import { bodyStart, reasonIn, Refusal } from './refusal.ts'
-import { type Leg, resumed, startOf } from './resume.ts'
+import { type Leg, parseContentRange, resumed } from './resume.ts'
 import { pauseAfter, withRetries } from './retry.ts'
 
 export interface DownloadOptions {
@@ -54,13 +54,13 @@ export async function openUrl(url: string, options: DownloadOptions, offset = 0)
     async () => legOf(unread.pop() ?? (await get(validator ? { ...rest(), 'if-range': validator } : {}))),
     (error, failures) => pauseAfter(error, failures, { ...options, hasBegun: true }),
   )
-  if (!isEncoded) return { body, bytes: length === undefined ? 0 : legOf(first).start + Number(length) }
+  if (!isEncoded) return { body, bytes: parseContentRange(legOf(first).range).total ?? Number(length ?? 0) }
   const decoder = encoding === 'br' ? createBrotliDecompress() : createUnzip()
   return { body: pipeline(body, decoder, () => undefined), bytes: 0 }
 }
 
 function legOf(response: IncomingMessage): Leg {
-  return { start: startOf(response.statusCode, response.headers['content-range']), body: response }
+  return { range: response.headers['content-range'], body: response }
 }
 
 async function follow(

@@ -1,8 +1,9 @@
 import { crc32 } from 'node:zlib'
 
-/** One response of a download. A server may ignore the range that was asked for, and begin earlier. */
+/** One response of a download. A server may send another range than the requested one, or all of the file. */
 export interface Leg {
-  readonly start: number
+  /** The `Content-Range` header. It counts whatever the status is. */
+  readonly range: string | undefined
   readonly body: AsyncIterable<Uint8Array>
 }
 
@@ -12,8 +13,13 @@ export interface Cursor {
   readonly end: number
 }
 
-export function startOf(status: number | undefined, contentRange = ''): number {
-  return status === 206 ? Number(/\d+/.exec(contentRange)?.[0]) : 0
+/** The offset of a response's first byte, and the size of the whole file if it is stated. */
+export function parseContentRange(header = ''): {
+  readonly start: number
+  readonly total: number | undefined
+} {
+  const [, start = 0, total] = /(\d+)-\d*(?:\/(\d+))?/.exec(header) ?? []
+  return { start: Number(start), total: total === undefined ? undefined : Number(total) }
 }
 
 /**
@@ -30,10 +36,11 @@ export async function* resumed(
   let sum = 0
   for (let failures = 0; cursor.at < cursor.end; failures++) {
     try {
-      const { start, body } = await open()
+      const [before, { range, body }] = [cursor.at, await open()]
+      const { start, total } = parseContentRange(range)
       let [position, repeatedSum] = [start, 0]
       for await (const part of body) {
-        if (!(start <= cursor.at)) throw new Error('it sent another range than the requested one')
+        if (start > cursor.at) throw new Error('it sent another range than the requested one')
         const between = (first: number, end: number): Uint8Array =>
           part.subarray(Math.max(0, first - position), Math.max(0, end - position))
         const [repeated, wanted] = [between(from, cursor.at), between(cursor.at, cursor.end)]
@@ -51,10 +58,10 @@ export async function* resumed(
         }
         if (position > cursor.end) return
       }
-      if (Number.isFinite(cursor.end) && cursor.at < cursor.end)
-        throw new Error('the connection was closed early')
-      if (position < cursor.at) throw changed()
-      return
+      const end = Number.isFinite(cursor.end) ? cursor.end : (total ?? position)
+      if (cursor.at > end) throw changed()
+      if (cursor.at === end) return
+      if (cursor.at === before) throw new Error('the connection was closed early')
     } catch (error) {
       if (cursor.at < cursor.end) await pauseAfter(error, failures)
     }

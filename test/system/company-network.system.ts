@@ -249,7 +249,9 @@ it("keeps and returns etcd, volumes and releases with the guide's policies and l
   }
   const [lost, fresh] = [await nodeAt('lost'), await nodeAt('fresh')]
   await lost.library.receive(id, { fetch: pack.read, signal })
-  const coordinator = { records: [{ name: 'shop', ...versions, wanted: null }] } as never
+  const coordinator = {
+    records: [{ name: 'shop', ...versions, wanted: null, touched: [], installed: [] }],
+  } as never
   await offsiteCopies({ ...lost, coordinator }).reconcile(onePass)
   await expect(fresh.library.get(id, blobsOf)).rejects.toMatchObject({ code: 'ERR_APP_IN_BUCKET' })
   const intake = new Intake({} as never, {} as never)

@@ -117,7 +117,7 @@ it.each([
   ['a shorter file', { etag: '"1"' }, 'a', 'bytes=2-', 'has changed'],
 ])(
   'continues a broken body from a server that ignores ranges, with %s',
-  async (_, headers, later, range, result) => {
+  async (_name, headers, later, range, result) => {
     server.intercept = (_, response) =>
       server.requests.length > 1
         ? response.end(later)
@@ -128,6 +128,26 @@ it.each([
     expect(server.requests[1]!.headers.range).toBe(range)
   },
 )
+
+it.each([
+  ['begins earlier', 206, (from: number) => [from - 1, 6]],
+  ['ends earlier', 206, (from: number) => [from, from + 1]],
+  ['has status 200', 200, (from: number) => [from, 6]],
+])('continues a broken body with a range that %s', async (_, status, rangeFrom) => {
+  server.intercept = ({ headers: { range } }, response) => {
+    if (range === undefined)
+      return (
+        response
+          .writeHead(200, { etag: '"1"', 'content-length': 6 })
+          .write('ab', () => response.socket?.end()) || true
+      )
+    const [from, end] = rangeFrom(Number(/\d+/.exec(range)![0]))
+    return response
+      .writeHead(status, { 'content-range': `bytes ${from}-${end! - 1}/6` })
+      .end('abcdef'.slice(from, end))
+  }
+  expect(await get()).toBe('abcdef')
+})
 
 it('reads a data URL', async () => {
   expect(String(await fetchBytes('data:,a%20b', 60_000))).toBe('a b')

@@ -12,7 +12,6 @@ import {
 } from '@aws-sdk/client-s3'
 import type { S3Target } from '../../core/ports.ts'
 import { type Environment, proxyOf } from '../../system/proxy.ts'
-import { startOf } from '../../system/resume.ts'
 import type { S3Call, S3Calls, S3Sender } from './s3-calls.ts'
 import { type S3Response, S3Transport, Unanswered } from './s3-transport.ts'
 
@@ -59,8 +58,7 @@ const calls: {
   },
   async get({ client, object, options }, { range }) {
     const found = await client.send(new GetObjectCommand({ ...object, Range: range }), options)
-    const start = startOf(found.$metadata.httpStatusCode, found.ContentRange)
-    return { start, tag: found.ETag, body: found.Body as AsyncIterable<Uint8Array> }
+    return { range: found.ContentRange, tag: found.ETag, body: found.Body as AsyncIterable<Uint8Array> }
   },
   // The refusal of a HEAD has no body, and so no reason.
   async size({ client, object, options }) {

@@ -123,11 +123,11 @@ export function getObject(
   const open = async (): Promise<Leg> => {
     const last = Number.isFinite(end) ? end - 1 : ''
     const range = cursor.at === 0 && last === '' ? undefined : `bytes=${cursor.at}-${last}`
-    const { start, tag, body } = await send(target, read, 'get', { range })
+    const { tag, ...leg } = await send(target, read, 'get', { range })
     if (cursor.at === from) firstTag = tag
-    if (tag === firstTag) return { start, body }
+    if (tag === firstTag) return leg
     // A response ends only once it is read.
-    for await (const _ of body) break
+    for await (const _ of leg.body) break
     throw changed()
   }
   return resumed(cursor, open, (error, failures) =>

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { MusterError } from '../../errors/index.ts'
 import { readBody } from '../../system/http.ts'
-import { type Cursor, type Leg, resumed, startOf } from '../../system/resume.ts'
+import { type Cursor, type Leg, resumed } from '../../system/resume.ts'
 import type { DiskRegion } from '../ports.ts'
 import { collect } from '../releases/offer.ts'
 import type { Endpoint } from './access.ts'
@@ -164,7 +164,7 @@ export class Repository {
       const headers = isWhole ? {} : { range: `bytes=${cursor.at}-${cursor.end - 1}` }
       const { status, message } = await connection.request(`blobs/${digest}`, { headers })
       if (status === 404) throw this.#missing(digest, connection)
-      return { start: startOf(status, message.headers['content-range']), body: message }
+      return { range: message.headers['content-range'], body: message }
     }
     return resumed(cursor, open, (error, failures) =>
       connection.pauseAfter(error, failures, cursor.at > from),
