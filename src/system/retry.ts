@@ -58,10 +58,14 @@ export async function pauseAfter(error: unknown, failures: number, retries: Retr
   const pauseMs = Math.max(afterMs ?? 0, ownMs)
   if (pauseMs <= retryAfterMsMax && !signal.aborted && mayPass(error, hasBegun)) {
     say?.(`${connectionFault(error)}; retrying in ${Math.ceil(pauseMs / 1_000)} s`)
-    if (await sleep(pauseMs, true, { signal }).catch(() => false)) return
+    if (await sleptThrough(pauseMs, signal)) return
   }
   if (afterMs) (error as Refusal).message += `; it asks to retry in ${Math.ceil(afterMs / 1_000)} s`
   throw error
+}
+
+function sleptThrough(ms: number, signal: AbortSignal): Promise<boolean> {
+  return sleep(ms, true, { signal }).catch(() => false)
 }
 
 /** Whether an error, or its cause, is that of a busy server or a bad link. */

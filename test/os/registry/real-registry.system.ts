@@ -12,6 +12,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { architectureOfMachine } from '../../../src/os/install/machine-facts.ts'
 import { pushImage } from '../../../src/os/install/push-image.ts'
 import { openInRegistry } from '../../../src/os/install/registries.ts'
+import { parseReference } from '../../../src/os/registry/reference.ts'
 import { Repository } from '../../../src/os/registry/repository.ts'
 import { blobOf, Uploader } from '../../../src/os/registry/uploader.ts'
 import { collect } from '../../../src/os/releases/offer.ts'
@@ -59,7 +60,7 @@ describe.skipIf(!hasRegistry)(
         credentialsOf: async () => registry.login,
         tlsOf: async () => ({ authorities: [registry.certificate] }),
       }
-      const [reference, content] = [{ registry: entrance.host, repository: 'large' }, randomBytes(9e6)]
+      const [reference, content] = [parseReference(`oci:${entrance.host}/large`), randomBytes(9e6)]
       await using uploader = closing(new Uploader(reference, { access }))
       await using repository = closing(new Repository(reference, { access }))
       expect(content.equals(await repository.read(await uploader.putBlob(blobOf('', content))))).toBe(true)

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { expect, it } from 'vitest'
+import { parseReference } from '../../../src/os/registry/reference.ts'
 import { blobOf, Uploader } from '../../../src/os/registry/uploader.ts'
 import { closing } from '../../../src/system/disposable.ts'
 import { type Interception, MockRegistry, plainAccess } from './mock.ts'
@@ -23,7 +24,7 @@ async function push(intercept: Interception, breaksOnce = false): Promise<string
       ? response.destroy()
       : intercept(request, response)
   const access = { ...plainAccess, credentialsOf: async () => ({ username: 'a', password: 'b' }) }
-  await using uploader = closing(new Uploader({ registry: registry.host, repository: 'os' }, { access }))
+  await using uploader = closing(new Uploader(parseReference(`oci:${registry.host}/os`), { access }))
   await uploader.putBlob(blob)
   expect(content.equals(registry.stored.get(blob.digest)!)).toBe(true)
   return carriers()

@@ -8,6 +8,8 @@ import { FlagValues, type Invocation } from '../../../src/cli/command.ts'
 import { buildFlags } from '../../../src/cli/commands/image-build.ts'
 import type { S3Target } from '../../../src/core/ports.ts'
 import type { RegistryAccess } from '../../../src/os/registry/access.ts'
+import { parseReference } from '../../../src/os/registry/reference.ts'
+import { closing } from '../../../src/system/disposable.ts'
 import { sha256 } from '../../../src/system/sha256.ts'
 import { realTime } from '../../../src/system/time.ts'
 
@@ -259,9 +261,9 @@ export const clients: Readonly<Record<string, Client>> = {
     async run({ host, files }) {
       const { Repository } = await import('../../../src/os/registry/repository.ts')
       const small = readFileSync(join(files, 'small'))
-      const repository = new Repository({ registry: host, repository: 'os' }, { access })
+      await using repository = closing(new Repository(parseReference(`oci:${host}/os`), { access }))
       const blob = { mediaType: '', digest: `sha256:${sha256(small)}`, size: small.length }
-      return repository.read(blob).finally(() => repository.close())
+      return await repository.read(blob)
     },
   },
   push: {
@@ -270,8 +272,8 @@ export const clients: Readonly<Record<string, Client>> = {
     moves: 'large',
     async run({ host, files }) {
       const { blobOf, Uploader } = await import('../../../src/os/registry/uploader.ts')
-      const uploader = new Uploader({ registry: host, repository: 'os' }, { access })
-      await uploader.putBlob(blobOf('', readFileSync(join(files, 'large')))).finally(() => uploader.close())
+      await using uploader = closing(new Uploader(parseReference(`oci:${host}/os`), { access }))
+      await uploader.putBlob(blobOf('', readFileSync(join(files, 'large'))))
     },
   },
 }
