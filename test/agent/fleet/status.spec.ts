@@ -22,6 +22,7 @@ class ReportingSite {
   rollout: object | null = null
   release = 'b'.repeat(64)
   withoutUplink = ''
+  failedWrites = 0
   clockOffsetMs = 0
   pods = async (): Promise<Health> => ({ unready: [], restarts: { web: 0 } })
   readonly #disks = new Map<string, unknown>()
@@ -96,7 +97,7 @@ class ReportingSite {
         ask: async (to: string) => this.running.get(to)?.answer?.() ?? 'silent',
       },
       writeStatus: async ({ content }: { content: Buffer }) => {
-        if (self === this.withoutUplink) throw new Error('no route')
+        if (self === this.withoutUplink) throw new Error(`no route (attempt ${++this.failedWrites})`)
         this.written.push((JSON.parse(String(content)) as { status: SiteStatus }).status)
       },
     }
@@ -118,6 +119,15 @@ it('has one writer, and the next server takes over with its own count', async ()
   site.withoutUplink = 'h1'
   expect(await site.minutes(6)).toBeGreaterThan(70)
   expect(site.latest.writer).toBe('h2')
+})
+
+it('backs off to its interval during an outage, and writes again after it', async () => {
+  site.withoutUplink = 'h1'
+  await site.minutes(120)
+  expect(site.failedWrites).toBeLessThan(40)
+  site.withoutUplink = ''
+  await site.minutes(11)
+  expect(site.latest.writer).toBe('h1')
 })
 
 it.each([

@@ -131,11 +131,12 @@ it('stops asking an endpoint that keeps failing', async () => {
 })
 
 it('reads a status again after its connections were reset for a moment', async () => {
-  // AWS's client tries four times by itself.
-  let resets = 4
+  let until: number | undefined
   const serve = (socket: Socket): void =>
     void socket.once('data', () =>
-      resets-- > 0 ? socket.resetAndDestroy() : socket.end('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok'),
+      Date.now() < (until ??= Date.now() + 400)
+        ? socket.resetAndDestroy()
+        : socket.end('HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok'),
     )
   await using server = createServer(serve).listen(0, '127.0.0.1')
   await once(server, 'listening')
