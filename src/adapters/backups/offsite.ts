@@ -39,7 +39,9 @@ export async function copyOffsite(
   const results = await Promise.allSettled([
     directory === undefined
       ? undefined
-      : onShare(directory, () => copyToDirectory(backup, directory, crypto, context)),
+      : onShare(directory, () =>
+          copyToDirectory(backup, directory, crypto).then(() => prune(directory, crypto, context)),
+        ),
     s3 === undefined
       ? undefined
       : import('./s3.ts').then(({ putObject }) => putObject(s3, { ...upload, environment })),
@@ -61,8 +63,10 @@ async function copyToDirectory(
   backup: StoredBackup,
   directory: string,
   crypto: OffsiteInit['crypto'],
-  context: RetentionContext,
 ): Promise<void> {
+  const path = join(directory, offsiteName(backup))
+  // An earlier attempt has failed only for the bucket.
+  if ((await stat(path).catch(() => undefined))?.size === backup.manifest.bytes) return
   await requireRoom(directory, dirname(backup.path), backup.manifest.bytes)
   const check = new FileCheck({ name: backup.path, crypto, id: backup.id })
   const write = async (append: (part: Uint8Array) => Promise<void>): Promise<void> => {
@@ -70,8 +74,7 @@ async function copyToDirectory(
   }
   // One name for each server, so that interrupted copies do not pile up.
   const temporary = join(directory, `.muster-${backup.manifest.signer}.part`)
-  await writeAtomically(join(directory, offsiteName(backup)), write, temporary)
-  await prune(directory, crypto, context)
+  await writeAtomically(path, write, temporary)
 }
 
 /** Applies the nodes' retention to this cluster's backups. Every other file stays, also a renamed backup. */

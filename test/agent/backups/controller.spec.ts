@@ -353,6 +353,11 @@ it('an off-site directory gets the same file once it exists, and only backups ar
   expect(backups.condition?.status).toBe('true')
   const [name = ''] = readdirSync(share)
   expect(readFileSync(join(share, name))).toEqual(readFileSync(files.store.all[0]!.path))
+  // A retry for the sake of a bucket must not write it again.
+  const { ino } = statSync(join(share, name))
+  const [backup] = files.store.all
+  await files.copyOffsite!(backup!, { clusterId: '' } as never, never)
+  expect(statSync(join(share, name)).ino).toBe(ino)
   writeFileSync(join(share, 'notes.txt'), '')
   for (site.revision = 2; site.revision < 8; site.revision++)
     await site.serving(backups.take(() => undefined, never))
