@@ -110,6 +110,45 @@ it('sends the login of a URL to its own server only, and decompresses', async ()
   expect(logins).toEqual([`Basic ${btoa('me:secret')}`, undefined])
 })
 
+it.each([
+  ['a strong ETag', { etag: '"1"' }, 'abcd', 'bytes=2-', 'abcd'],
+  ['a weak ETag', { etag: 'W/"1"' }, 'abcd', undefined, 'abcd'],
+  ['no validator, and another file', {}, 'ABCD', undefined, 'has changed'],
+  ['a shorter file', { etag: '"1"' }, 'a', 'bytes=2-', 'has changed'],
+])(
+  'continues a broken body from a server that ignores ranges, with %s',
+  async (_name, headers, later, range, result) => {
+    server.intercept = (_, response) =>
+      server.requests.length > 1
+        ? response.end(later)
+        : response
+            .writeHead(200, { ...headers, 'content-length': 4 })
+            .write('ab', () => response.socket?.end()) || true
+    expect(await get().catch(String)).toContain(result)
+    expect(server.requests[1]!.headers.range).toBe(range)
+  },
+)
+
+it.each([
+  ['begins earlier', 206, (from: number) => [from - 1, 6]],
+  ['ends earlier', 206, (from: number) => [from, from + 1]],
+  ['has status 200', 200, (from: number) => [from, 6]],
+])('continues a broken body with a range that %s', async (_, status, rangeFrom) => {
+  server.intercept = ({ headers: { range } }, response) => {
+    if (range === undefined)
+      return (
+        response
+          .writeHead(200, { etag: '"1"', 'content-length': 6 })
+          .write('ab', () => response.socket?.end()) || true
+      )
+    const [from, end] = rangeFrom(Number(/\d+/.exec(range)![0]))
+    return response
+      .writeHead(status, { 'content-range': `bytes ${from}-${end! - 1}/6` })
+      .end('abcdef'.slice(from, end))
+  }
+  expect(await get()).toBe('abcdef')
+})
+
 it('reads a data URL', async () => {
   expect(String(await fetchBytes('data:,a%20b', 60_000))).toBe('a b')
 })
