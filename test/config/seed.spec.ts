@@ -114,9 +114,9 @@ vlans: {vlan2: {id: 7, link: bond1, addresses: [192.0.2.10/24], gateway4: 192.0.
   expect(two).toEqual({
     'card0.network': `[Match] PermanentMACAddress=${mac} [Link] RequiredForOnline=no [Network] LinkLocalAddressing=no IPv6AcceptRA=no LLMNR=no Bond=bond1`,
     'bond1.netdev': '[NetDev] Name=bond1 Kind=bond [Bond] Mode=802.3ad MIIMonitorSec=100ms',
-    'bond1.network': expect.stringMatching(/Name=bond1 .* VLAN=vlan2$/),
+    'bond1.network': expect.stringMatching(/Name=bond1 .* VLAN=vlan2 /),
     'vlan2.netdev': '[NetDev] Name=vlan2 Kind=vlan [VLAN] Id=7',
-    'vlan2.network': `[Match] Name=vlan2 ${fixed}`,
+    'vlan2.network': `[Match] Name=vlan2 ${fixed.replace('LLMNR=no', '$& ConfigureWithoutCarrier=yes')}`,
   })
   const one = `version: 1\nconfig:\n- {type: physical, name: card0, mac_address: '${mac}'}
 - {type: bond, name: bond1, bond_interfaces: [card0], params: {bond-mode: 4, bond-miimon: 100}}
@@ -162,7 +162,20 @@ ethernets: {a: {dhcp4: true}, b: {dhcp4: true, dhcp4-overrides: {use-dns: false}
   const metrics = ['a', 'b', 'c', 'd'].map((name) =>
     files[`${name}.network`]?.match(/(?<=Metric=)\d+/g)?.join(' '),
   )
-  expect(metrics).toEqual(['100 1000', '101 1001', '200 1002', '1003 3 903'])
+  expect(metrics).toEqual(['100 1000', '101 1001', '200 200', '1003 3 903'])
+})
+
+it('a VLAN may be named after eth0, and a card may have only a link-local address', () => {
+  const files = ofNetwork(`version: 2\nethernets: {eth0: {link-local: [ipv4]}}
+vlans: {eth0.101: {id: 101, link: eth0, dhcp4: true}}`)
+  expect(files['eth0.network']).toContain('LinkLocalAddressing=ipv4')
+})
+
+it('names the keys that have no effect', () => {
+  const text = `version: 2\nethernets: {a: {set-name: lan, wakeonlan: false, nameservers: {search: [example.com]}}}`
+  expect(seedOf({ 'network-config': text }).notes).toEqual([
+    'in network-config on the volume cidata, muster ignores `set-name`, `search`',
+  ])
 })
 
 it("reads a user's fields with hyphens as cloud-init does", () => {
@@ -193,6 +206,9 @@ it.each([
   ],
   ['version: 1\nconfig: [{type: infiniband}]', 'config.0.type'],
   ['version: 1\nconfig: [', 'at line 2'],
+  ['version: 2\nethernets:\n  a:\n    dhcp4: true\n\u00A0   mtu: 1400', 'a non-standard space (U+00A0)'],
+  ['version: 2\nethernets:\n\u00A0 a: {dhcp4: true}', 'the key "a" has a non-standard space'],
+  ['version: 2\nbridges: {b: {parameters: {path-cost: {a: 1}}}}', 'a, which is not one of its ports'],
   ['just text', 'expected object'],
 ])('%j gives no network at all, and says: %s', (text, detail) => {
   const { sources, leftOut } = seedOf({ 'network-config': text })

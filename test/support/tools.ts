@@ -1,6 +1,6 @@
 // The Debian packages that system, lab and machine tests need. `npm test` needs none.
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { promisify } from 'node:util'
 import { providePodTools } from '../../src/lab/pod-tools.ts'
@@ -37,6 +37,7 @@ export const testPackages: Packages = {
   'miniupnpd-nftables': 'miniupnpd',
   mmdebstrap: 'mmdebstrap',
   mtools: 'mcopy',
+  'netplan.io': '/usr/libexec/netplan/generate',
   nftables: 'nft',
   'openssh-client': 'ssh',
   'openssh-server': 'sshd',
@@ -45,6 +46,10 @@ export const testPackages: Packages = {
   procps: 'sysctl',
   prometheus: 'prometheus',
   'prometheus-alertmanager': 'prometheus-alertmanager',
+  'python3-configobj': '/usr/share/doc/python3-configobj',
+  'python3-jinja2': '/usr/share/doc/python3-jinja2',
+  'python3-jsonpatch': '/usr/share/doc/python3-jsonpatch',
+  'python3-requests': '/usr/share/doc/python3-requests',
   'qemu-system-x86': 'qemu-system-x86_64',
   'qemu-utils': 'qemu-io',
   sbsigntool: 'sbverify',
@@ -94,6 +99,8 @@ export function findProgram(name: string): string | undefined {
 export async function provideTestTools(...more: readonly Packages[]): Promise<void> {
   for (const packages of [testPackages, ...more]) await providePackages(packages)
   await provideActionlint()
+  await provideUnpacked('cloud-init')
+  await provideUnpacked('netplan.io')
   await provideHelm()
   await provideLychee()
   await provideMdbook()
@@ -112,6 +119,18 @@ export async function providePackages(packages: Packages): Promise<void> {
   console.log(`installing Debian packages: ${missing.join(' ')}`)
   const failure = await installDebianPackages(missing, console.log)
   if (failure !== '') throw new Error(`These tests need the Debian packages ${missing.join(' ')}: ${failure}`)
+}
+
+/** The directory with all files of a package. Installed, cloud-init would take over the next boot, and a container drops examples. */
+export async function provideUnpacked(name: 'cloud-init' | 'netplan.io'): Promise<string> {
+  const directory = cacheDirectory(`${name}-unpacked`)
+  const root = join(directory, 'root')
+  if (existsSync(root)) return root
+  mkdirSync(directory, { recursive: true })
+  const script = `apt-get download ${name} && dpkg-deb -x ./*.deb part && mv part root`
+  const download = (first: string) => promisify(execFile)('sh', ['-c', first + script], { cwd: directory })
+  await download('').catch(() => download('apt-get update; '))
+  return root
 }
 
 /** Path of MinIO, an S3 server. Debian has none. */

@@ -35,6 +35,16 @@ const subnetTypes: Readonly<Record<string, string>> = {
   ipv6_dhcp: 'dhcp6',
 }
 
+/** Whether a link with such a subnet accepts router advertisements, as cloud-init has it. */
+const advertisements: Readonly<Record<string, string>> = {
+  static6: 'no',
+  dhcp6: 'yes',
+  'ipv6_dhcpv6-stateful': 'yes',
+}
+
+/** cloud-init passes over the other keys of a route. */
+const routeKeys: readonly string[] = ['network', 'destination', 'netmask', 'prefix', 'gateway', 'metric']
+
 /** OpenStack's `network_data.json`, with strings for all scalars. Throws Untranslatable. */
 export function linksOfNetworkData(file: unknown): readonly Link[] {
   const data = parsed(networkData, file)
@@ -58,10 +68,11 @@ export function linksOfNetworkData(file: unknown): readonly Link[] {
         address: network['ip_address'],
         netmask: network['netmask'],
         gateway: network['gateway'],
-        routes: network.routes.map((route) => {
-          const { services: _, ...rest } = route
-          return rest
-        }),
+        metric: network['metric'],
+        dns_search: network['dns_search'],
+        routes: network.routes.map((route) =>
+          Object.fromEntries(Object.entries(route).filter(([key]) => routeKeys.includes(key))),
+        ),
         dns_nameservers: [
           ...network.dns_nameservers,
           ...[network, ...network.routes].flatMap((each) => serversOf(each.services)),
@@ -71,6 +82,7 @@ export function linksOfNetworkData(file: unknown): readonly Link[] {
       name: nameOf(link.id),
       mtu: link['mtu'],
       mac_address: link['vlan_mac_address'] ?? link['ethernet_mac_address'],
+      'accept-ra': subnets.flatMap(({ type }) => advertisements[type] ?? []).at(-1),
       subnets,
     }
     if (link.type === 'vlan')

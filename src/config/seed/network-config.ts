@@ -2,25 +2,25 @@ import { z } from 'zod'
 import {
   count,
   flag,
+  hasAddresses,
+  ignored,
   ip,
+  keysInUse,
   type Link,
   listOf,
   mac,
-  parameters,
   parsed,
   type Route,
   type Settings,
-  settingsOf,
   Untranslatable,
   withLength,
   word,
 } from './links.ts'
+import { linksOfVersion2 } from './netplan.ts'
+import { parameters, settingsOf } from './parameters.ts'
 
 // cloud-init's `network-config`. Every scalar is a string here. A key that is not listed is refused, because a machine with
 // half of its network is harder to mend than one that says why it has none.
-
-/** Accepted, and without effect. */
-const ignored = z.unknown().optional()
 
 /** Throws Untranslatable. */
 export function linksOfNetworkConfig(file: unknown): readonly Link[] {
@@ -60,6 +60,7 @@ const subnet = z.strictObject({
   prefix: word.optional(),
   gateway: ip.optional(),
   metric: count.optional(),
+  mtu: count.optional(),
   routes: z.array(route1).default([]),
   dns_nameservers: listOf(ip).default([]),
   ...{
@@ -82,7 +83,12 @@ const link1 = {
 }
 
 const item1 = z.discriminatedUnion('type', [
-  z.strictObject({ ...link1, type: z.literal('physical'), keep_configuration: ignored }),
+  z.strictObject({
+    ...link1,
+    type: z.literal('physical'),
+    keep_configuration: flag.optional(),
+    wakeonlan: ignored,
+  }),
   z.strictObject({
     ...link1,
     type: z.literal('bond'),
@@ -113,20 +119,39 @@ export function linksOfVersion1(config: unknown): readonly Link[] {
   const links = items.flatMap((item): Link[] => {
     if (item.type === 'nameserver' || item.type === 'route' || item.type === 'loopback') return []
     const { name, mac_address: address, mtu, subnets } = item
-    const servers = items.flatMap((each) =>
-      each.type === 'nameserver' && (each.interface ?? name) === name ? each.address : [],
-    )
+    const addressed = ofSubnets(subnets, item['accept-ra'])
+    // A name server for no particular link needs one that has an address.
+    const isUsed = hasAddresses({ name, kind: 'card', ...addressed })
+    const servers = items
+      .filter((each) => each.type === 'nameserver')
+      .filter((each) => (each.interface === undefined ? isUsed : each.interface === name))
+    const mtuOf = (isIpv6: boolean): number | undefined =>
+      subnets.findLast(
+        (each) => each.mtu && (each.type.includes('6') || each.address?.includes(':') === true) === isIpv6,
+      )?.mtu
     const own = {
       name,
-      mtu,
-      ...ofSubnets(subnets, item['accept-ra']),
-      dns: [...subnets.flatMap((each) => each.dns_nameservers), ...servers],
+      mtu: mtuOf(false) ?? mtu,
+      ...addressed,
+      dns: [...subnets.flatMap((each) => each.dns_nameservers), ...servers.flatMap((each) => each.address)],
+      more: {
+        Network: {
+          IPv6MTUBytes: mtuOf(true),
+          KeepConfiguration: (item.type === 'physical' && item.keep_configuration) || undefined,
+        },
+      },
+      unused: keysInUse({
+        search: servers.flatMap((each) => each.search ?? []),
+        dns_search: subnets.flatMap((each) => each.dns_search ?? []),
+        wakeonlan: item.type === 'physical' && item.wakeonlan,
+      }),
     }
-    if (item.type === 'physical') return [{ ...own, kind: 'card', match: { mac: address } }]
+    if (item.type === 'physical') return [{ ...own, kind: 'card', match: { mac: address, name } }]
     if (item.type === 'vlan')
       return [{ ...own, kind: 'vlan', mac: address, lower: [item.vlan_link], settings: { Id: item.vlan_id } }]
     const lower = item.type === 'bond' ? item.bond_interfaces : item.bridge_interfaces
-    return [{ ...own, kind: item.type, mac: address, lower, ...settingsOf(item.type, item.params) }]
+    const params = Object.keys(item.params ?? {}).length === 0 ? undefined : item.params
+    return [{ ...own, kind: item.type, mac: address, lower, ...settingsOf(item.type, params) }]
   })
   const routes = items.flatMap((item) => (item.type === 'route' ? routeOf(item) : []))
   const [only, ...others] = links.filter(
@@ -143,19 +168,21 @@ function ofSubnets(
   subnets: readonly z.infer<typeof subnet>[],
   acceptsRa: boolean | undefined,
 ): Partial<Link> {
-  const dhcp = (types: RegExp): Settings | undefined =>
-    subnets.some(({ type }) => types.test(type)) ? {} : undefined
+  const dhcp = (types: RegExp): Settings | undefined => {
+    const found = subnets.find(({ type }) => types.test(type))
+    return found && { RouteMetric: found.metric }
+  }
   const fixed = subnets.filter(({ type }) => type.startsWith('static'))
   if (fixed.some(({ address }) => address === undefined))
     throw new Untranslatable('a static subnet has no `address`')
   return {
-    dhcp4: dhcp(/^dhcp4?$/) && { RouteMetric: subnets.find(({ type }) => /^dhcp4?$/.test(type))?.metric },
-    dhcp6: dhcp(/^dhcp6$|stateful/),
-    acceptsRa: acceptsRa ?? (dhcp(/slaac|stateless/) && true),
+    dhcp4: dhcp(/^dhcp4?$/),
+    dhcp6: dhcp(/^dhcp6$|^ipv6_/),
+    acceptsRa,
     addresses: fixed.map(({ address = '', netmask, prefix }) => withLength(address, prefix ?? netmask)),
     routes: subnets.flatMap(({ gateway, metric, routes }) => [
       ...(gateway ? [routeOf({ gateway, metric })] : []),
-      ...routes.map(routeOf),
+      ...routes.map((route) => routeOf({ ...route, metric: route.metric ?? metric })),
     ]),
   }
 }
@@ -175,166 +202,4 @@ function routeOf({
         ? destination
         : withLength(destination, prefix)
   return { to, via: gateway, more: { Metric: metric } }
-}
-
-const overrides = z
-  .strictObject({
-    'use-dns': flag.optional(),
-    'use-ntp': flag.optional(),
-    'use-routes': flag.optional(),
-    'use-hostname': flag.optional(),
-    'send-hostname': flag.optional(),
-    hostname: word.optional(),
-    'route-metric': count.optional(),
-    ...{ 'use-domains': ignored, 'use-mtu': flag.optional() },
-  })
-  .default({})
-
-const link2 = {
-  dhcp4: flag.optional(),
-  dhcp6: flag.optional(),
-  'dhcp4-overrides': overrides,
-  'dhcp6-overrides': overrides,
-  'accept-ra': flag.optional(),
-  addresses: listOf(word).default([]),
-  gateway4: ip.optional(),
-  gateway6: ip.optional(),
-  nameservers: z.strictObject({ addresses: listOf(ip).default([]), search: ignored }).optional(),
-  routes: z
-    .array(
-      z.strictObject({
-        to: word,
-        via: ip.optional(),
-        from: ip.optional(),
-        metric: count.optional(),
-        table: count.optional(),
-        mtu: count.optional(),
-        scope: word.optional(),
-        type: word.optional(),
-        'on-link': flag.optional(),
-      }),
-    )
-    .default([]),
-  'routing-policy': z
-    .array(
-      z.strictObject({
-        from: word.optional(),
-        to: word.optional(),
-        table: count,
-        priority: count.optional(),
-      }),
-    )
-    .default([]),
-  mtu: count.optional(),
-  macaddress: mac.optional(),
-  optional: flag.optional(),
-  ...{
-    renderer: ignored,
-    'dhcp-identifier': ignored,
-    'link-local': ignored,
-    'ipv6-privacy': ignored,
-    critical: ignored,
-  },
-}
-
-const joined = z
-  .record(
-    word,
-    z.strictObject({ ...link2, interfaces: listOf(word).default([]), parameters: parameters.optional() }),
-  )
-  .default({})
-const match = z.strictObject({
-  macaddress: mac.optional(),
-  name: word.optional(),
-  driver: listOf(word).optional(),
-})
-
-const version2 = z.strictObject({
-  ...{ version: ignored, renderer: ignored },
-  ethernets: z
-    .record(
-      word,
-      z.strictObject({ ...link2, match: match.optional(), 'set-name': ignored, wakeonlan: ignored }),
-    )
-    .default({}),
-  bonds: joined,
-  bridges: joined,
-  vlans: z.record(word, z.strictObject({ ...link2, id: count, link: word })).default({}),
-})
-
-function linksOfVersion2(file: unknown): readonly Link[] {
-  const { ethernets, bonds, bridges, vlans } = parsed(version2, file)
-  const ofJoined = (kind: 'bond' | 'bridge', links: typeof bonds): Link[] =>
-    Object.entries(links).map(([name, link]) => ({
-      ...common(link),
-      name,
-      kind,
-      lower: link.interfaces,
-      ...settingsOf(kind, link.parameters),
-    }))
-  return [
-    ...Object.entries(ethernets).map(([name, link]): Link => ({
-      ...common(link),
-      name,
-      kind: 'card',
-      match: { ...link.match, mac: link.match?.macaddress },
-    })),
-    ...ofJoined('bond', bonds),
-    ...ofJoined('bridge', bridges),
-    ...Object.entries(vlans).map(([name, link]): Link => ({
-      ...common(link),
-      name,
-      kind: 'vlan',
-      lower: [link.link],
-      settings: { Id: link.id },
-    })),
-  ]
-}
-
-function common(link: z.infer<z.ZodObject<typeof link2>>): Omit<Link, 'name' | 'kind'> {
-  const [four, six] = [link['dhcp4-overrides'], link['dhcp6-overrides']]
-  const shared = (each: typeof four): Settings => ({
-    UseDNS: each['use-dns'],
-    UseNTP: each['use-ntp'],
-    UseHostname: each['use-hostname'],
-  })
-  const dhcp4 = {
-    ...shared(four),
-    ...(four['use-mtu'] !== undefined && { UseMTU: four['use-mtu'] }),
-    UseRoutes: four['use-routes'],
-    Hostname: four.hostname,
-    SendHostname: four['send-hostname'],
-    RouteMetric: four['route-metric'],
-  }
-  return {
-    mac: link.macaddress,
-    mtu: link.mtu,
-    isOptional: link.optional,
-    dhcp4: link.dhcp4 ? dhcp4 : undefined,
-    dhcp6: link.dhcp6 ? shared(six) : undefined,
-    acceptsRa: link['accept-ra'],
-    addresses: link.addresses.map((address) => withLength(address)),
-    dns: link.nameservers?.addresses,
-    routes: [
-      ...[link.gateway4, link.gateway6].flatMap((via) => (via === undefined ? [] : { to: 'default', via })),
-      ...link.routes.map(({ to, via, from, metric, table, mtu, scope, type }) => ({
-        to,
-        via,
-        more: {
-          PreferredSource: from,
-          Metric: metric,
-          Table: table,
-          MTUBytes: mtu,
-          Scope: scope,
-          Type: type,
-        },
-      })),
-    ],
-    rules: link['routing-policy'].map(({ from, to, table, priority }) => ({
-      From: from,
-      To: to,
-      Table: table,
-      Priority: priority,
-    })),
-  }
 }

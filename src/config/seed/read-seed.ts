@@ -1,17 +1,15 @@
-import { parse, stringify } from 'yaml'
+import { stringify } from 'yaml'
 import { z } from 'zod'
 import { messageOf } from '../../errors/index.ts'
-import type { SavedText } from '../../system/saved-text.ts'
 import type { ConfigSource } from '../positions.ts'
 import { linksOfInterfaces, linksOfNetworkData } from './config-drive.ts'
-import { type Link, networkdFiles, parsed, Untranslatable } from './links.ts'
+import { type Link, parsed } from './links.ts'
 import { linksOfNetworkConfig } from './network-config.ts'
+import { networkdFiles } from './networkd.ts'
+import { filesOfVolume, type ReadFile, textsIn, valuesOf } from './volume.ts'
 
 // What a hypervisor tells one machine, as sources of its configuration. They are installed like any other, so the volume
 // is needed only once.
-
-/** Reads a file of the volume. Undefined if it is missing. */
-type ReadFile = (path: string) => SavedText | undefined
 
 interface Seed {
   /** Each with the name that it gets on the machine. */
@@ -32,12 +30,8 @@ const metaData = z.looseObject({
  * @param cards the PCI addresses of the machine's Ethernet cards, in order
  */
 export function readSeed(label: string, read: ReadFile, cards: readonly string[] = []): Seed {
-  const isDrive = label.toLowerCase() === 'config-2'
-  const [user, meta, network, vendor] = isDrive
-    ? (['user_data', 'meta_data.json', 'network_data.json', 'vendor_data.json'].map(
-        (name) => `openstack/latest/${name}`,
-      ) as [string, string, string, string])
-    : ['user-data', 'meta-data', 'network-config', 'vendor-data']
+  const { isDrive, user, meta, network, vendor } = filesOfVolume(label)
+  const notes: string[] = []
   const leftOut: string[] = []
   const translated = <T>(path: string, translate: (text: string) => T): T | undefined => {
     const text = read(path)?.text ?? ''
@@ -54,7 +48,14 @@ export function readSeed(label: string, read: ReadFile, cards: readonly string[]
     path: string,
     linksOf: (text: string) => readonly Link[],
   ): ReadonlyMap<string, string> | undefined =>
-    translated(path, (text) => networkdFiles(linksOf(text), cards))
+    translated(path, (text) => {
+      const links = linksOf(text)
+      const files = networkdFiles(links, cards)
+      const unused = [...new Set(links.flatMap((link) => link.unused ?? []))].map((key) => `\`${key}\``)
+      if (unused.length > 0)
+        notes.push(`in ${path} on the volume ${label}, muster ignores ${unused.join(', ')}`)
+      return files
+    })
   const content = facts.network_config?.content_path
   const files =
     filesOf(network, (text) => (isDrive ? linksOfNetworkData : linksOfNetworkConfig)(valuesOf(text))) ??
@@ -71,6 +72,8 @@ export function readSeed(label: string, read: ReadFile, cards: readonly string[]
   const userData = read(user)
   const hasUserData = userData !== undefined && (userData.text.trim() !== '' || userData.remark !== undefined)
   const text = `#cloud-config\n# From ${meta} and the network of the volume ${label}.\n${stringify(own, { lineWidth: 0 })}`
+  if (/\w/.test(read(vendor)?.text.replace(/#.*/g, '') ?? ''))
+    notes.push(`${vendor} on the volume ${label} is ignored`)
   return {
     sources: [
       ...(Object.values(own).some(Boolean)
@@ -78,27 +81,7 @@ export function readSeed(label: string, read: ReadFile, cards: readonly string[]
         : []),
       ...(hasUserData ? [{ name: '50_cidata.yaml', path: `${label}:/${user}`, ...userData }] : []),
     ],
-    notes: /\w/.test(read(vendor)?.text.replace(/#.*/g, '') ?? '')
-      ? [`${vendor} on the volume ${label} is ignored`]
-      : [],
+    notes,
     leftOut: leftOut.slice(0, 1),
   }
-}
-
-/** YAML or JSON, with strings for all scalars, so that no address is taken for a number. Keys without a value are dropped. */
-function valuesOf(text: string): unknown {
-  if (text.includes('\uFFFD')) throw new Untranslatable('it is not text')
-  const withoutEmpty = (_: unknown, value: unknown): unknown =>
-    typeof value === 'string' && /^(null|~|)$/.test(value) ? undefined : value
-  return parse(text, withoutEmpty, { schema: 'failsafe', merge: true, logLevel: 'error' })
-}
-
-/** Keys come as one text, a list, or a map by name. */
-function textsIn(value: unknown): string[] {
-  if (typeof value === 'string')
-    return value
-      .split('\n')
-      .map((line) => line.trim())
-      .filter(Boolean)
-  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : []
 }

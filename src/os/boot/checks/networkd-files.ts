@@ -91,7 +91,7 @@ function lineFault(file: SiteFile, { line, section, key, value }: Assignment): R
     return /^[\da-f]{1,4}([:.-][\da-f]{0,4}){2,}$/i.test(words(value)[0]!)
       ? undefined
       : invalid('an address such as 52:54:00:12:34:56')
-  if (section === 'Match' && key === 'Name' && /^eth\d\S*$/.test(value))
+  if (section === 'Match' && key === 'Name' && /^eth\d[\d*?]*$/.test(value))
     return warningIn(
       file,
       line,
