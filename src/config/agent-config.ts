@@ -8,6 +8,7 @@ import type { BackupConfig, VolumeSettings } from './backup.ts'
 import type { LogLevel } from './defaults.ts'
 import type { MetricsConfig } from './metrics.ts'
 import type { InstallBlock } from './schema/install.ts'
+import type { RegistryAuthBlock } from './schema/registry-auth.ts'
 import type { StageStep } from './schema/stages.ts'
 import type { User, WriteFile } from './schema/system.ts'
 import type { WifiBlock } from './schema/wifi.ts'
@@ -131,6 +132,8 @@ export interface K3sConfig {
 export interface MachineConfig {
   /** `upgrade.allow-insecure-registries`. */
   readonly allowsInsecureUpgrades?: true
+  /** `upgrade.registry-auth`. */
+  readonly upgradeLogin?: RegistryAuthBlock
   readonly users: readonly User[]
   readonly sshAuthorizedKeys: readonly string[]
   /** Whether SSH accepts passwords. Undefined: the image's default. */

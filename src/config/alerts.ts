@@ -2,6 +2,7 @@ import { orElse } from '../core/model/or-else.ts'
 import { alertDefaults, type AlertFormat, type AlertsBlock } from './schema/alerts.ts'
 import { durationMs } from './schema/fields.ts'
 import type { Statements } from './statements.ts'
+import { webhookEndpoint, webhookFormat } from './webhooks.ts'
 
 /** The names of the URLs mark them as secrets. */
 export interface AlertsConfig {
@@ -18,19 +19,20 @@ export function readAlerts(
   statements: Statements,
 ): { alerts?: AlertsConfig } {
   if (block === undefined) return {}
-  const webhook = urlAt(block, 'webhook_url', statements)
+  const given = urlAt(block, 'webhook_url', statements)
   const heartbeat = urlAt(block, 'heartbeat_url', statements)
   if ((block.webhook_url ?? block.heartbeat_url) === undefined)
     statements.warning('muster.alerts', 'has no effect without `webhook_url` or `heartbeat_url`')
-  if ((webhook ?? heartbeat) === undefined) return {}
-  const format = block.format ?? (webhook ? formatOf(webhook) : 'json')
-  if (webhook && format === 'alertmanager')
-    webhook.pathname = webhook.pathname.replace(/(\/api\/v[12]\/alerts)?\/?$/, '/api/v2/alerts')
-  if (webhook && format === 'slack' && isDiscord(webhook))
-    webhook.pathname = webhook.pathname.replace(/(\/slack)?\/?$/, '/slack')
-  if (webhook && format === 'ntfy') webhook.pathname = webhook.pathname.replace(/\/+$/, '')
+  if ((given ?? heartbeat) === undefined) return {}
+  const format = block.format ?? (given ? webhookFormat(given) : 'json')
+  const webhook = given && webhookEndpoint(given, format)
   if (webhook?.pathname === '/' && format === 'ntfy')
     statements.error('muster.alerts.webhook_url', 'names no topic', 'Write it as https://ntfy.sh/TOPIC.')
+  if (webhook && format === 'telegram' && !webhook.searchParams.get('chat_id')) {
+    const key = 'muster.alerts.webhook_url'
+    const suggestion = 'Write it as https://api.telegram.org/botTOKEN/sendMessage?chat_id=CHAT.'
+    statements.report.refuse(statements.keyAt(key.split('.')), key, 'names no chat', suggestion)
+  }
   const { after, heartbeat_interval: interval } = block
   return {
     alerts: {
@@ -60,16 +62,4 @@ function urlAt(
     'Begin it with https://, and percent-encode any of `# / ? %` in a password.',
   )
   return undefined
-}
-
-/** Discord takes Slack's format at the webhook's path with `/slack`. */
-function isDiscord({ hostname, pathname }: URL): boolean {
-  return /(^|\.)discord(app)?\.com$/.test(hostname) && pathname.includes('/webhooks/')
-}
-
-function formatOf(url: URL): AlertFormat {
-  const { hostname, pathname } = url
-  if (/\/api\/v[12]\/alerts\/?$/.test(pathname)) return 'alertmanager'
-  if (hostname.split('.').includes('ntfy')) return 'ntfy'
-  return hostname === 'hooks.slack.com' || isDiscord(url) || pathname.endsWith('/slack') ? 'slack' : 'json'
 }

@@ -20,6 +20,8 @@ export {
   withoutJoinDelay,
   withoutLastDay,
 } from './new-machine.ts'
+export { unsupportedKairosKey } from './kairos-unsupported.ts'
+export { type RegistryAuthBlock, registryAuthFault, registryAuthSchema } from './schema/registry-auth.ts'
 export { overlayFaults } from './networks.ts'
 export { peerMultiaddr, relayAddress } from './peers.ts'
 export type { ConfigSource } from './positions.ts'
@@ -40,5 +42,6 @@ export { closest } from './suggest.ts'
 export { renderTemplate } from './template.ts'
 export { dataPathOf, unsupportedK3s } from './k3s-flags.ts'
 export { readSeed } from './seed/read-seed.ts'
+export { unwrapVolume } from './seed/user-data.ts'
 export { placeholderMessage, placeholdersIn } from './placeholders.ts'
 export { fileSettingsOf, withSpec } from './spec-file.ts'

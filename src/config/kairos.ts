@@ -21,7 +21,10 @@ export const kairosKeys: readonly KairosKey[] = [
     becomes:
       'nodes with the same token and different ids form separate clusters; a node keeps the id with which it joined. A cluster from before 0.3.0 goes on ignoring it',
   },
-  { key: 'p2p.role', becomes: '`muster.roles` with only this role; `master` means `control-plane`' },
+  {
+    key: 'p2p.role',
+    becomes: '`muster.roles` with only this role; `master` means `control-plane`, and `none` any role',
+  },
   { key: 'p2p.dns', becomes: '`muster.dns`' },
   { key: 'p2p.loglevel', becomes: '`muster.log_level`' },
   {
@@ -38,10 +41,10 @@ export const kairosKeys: readonly KairosKey[] = [
   { key: 'p2p.vpn.use', becomes: 'ignored: k3s always runs over the overlay' },
   { key: 'p2p.vpn.env', becomes: 'ignored: muster does not use edgevpn' },
   {
-    key: 'p2p.auto.enable',
+    key: 'p2p.auto.enabled',
     becomes: '`false` is ignored: muster always assigns the roles',
   },
-  { key: 'p2p.auto.ha.enable', becomes: '`false` means `muster.control_plane: 1`' },
+  { key: 'p2p.auto.ha.enabled', becomes: '`false` means `muster.control_plane: 1`' },
   {
     key: 'p2p.auto.ha.master_nodes',
     becomes: '`muster.control_plane`, plus one: Kairos does not count the first server',
@@ -86,7 +89,7 @@ export const kairosKeys: readonly KairosKey[] = [
   { key: 'k3s-agent.replace_env', becomes: 'ignored' },
   { key: 'k3s-agent.embedded_registry', becomes: 'ignored: set it under `k3s`' },
   {
-    key: 'kubevip.enable',
+    key: 'kubevip.enabled',
     becomes: '`false` disables `kubevip.eip` and `kubevip.interface`',
   },
   {
@@ -95,6 +98,10 @@ export const kairosKeys: readonly KairosKey[] = [
       '`muster.k3s.api_address`; a host name is only added to the certificate. For your own load balancer, use `muster.k3s.tls_san` instead',
   },
   { key: 'kubevip.interface', becomes: '`muster.k3s.api_interface`' },
+  ...['p2p.auto', 'p2p.auto.ha', 'kubevip'].map((block) => ({
+    key: `${block}.enable`,
+    becomes: `the older spelling of \`${block}.enabled\``,
+  })),
   ...['version', 'image', 'manifest_url', 'static_pod', 'args'].map((name) => ({
     key: `kubevip.${name}`,
     becomes: 'ignored',
@@ -119,18 +126,18 @@ export interface KairosReading {
 /** Reads the Kairos keys, and warns about each that has no effect yet. */
 export function readKairos(root: RootBlock, statements: Statements): KairosReading {
   const { p2p } = root
+  const role = p2p?.role === 'none' ? undefined : p2p?.role
   if (p2p !== undefined) warnOfP2p(p2p, statements)
   warnOfK3s('k3s', root.k3s, statements)
   warnOfK3s('k3s-agent', root['k3s-agent'], statements)
   refuseK0s(root, statements)
-  if (root['k3s-agent']?.enabled === true && root.muster?.roles === undefined && p2p?.role === undefined) {
+  if (root['k3s-agent']?.enabled === true && root.muster?.roles === undefined && role === undefined) {
     statements.warning(
       'k3s-agent.enabled',
       'does not make this node a worker: muster assigns the roles, and may make it a server',
       'Set `muster.roles: [worker]` to prevent that.',
     )
   }
-  const role = p2p?.role
   if (role !== undefined || root['k3s-agent']?.enabled === true) {
     statements.warning(
       role === undefined ? 'k3s-agent.enabled' : 'p2p.role',
@@ -180,12 +187,12 @@ function controlPlaneOf(p2p: P2pBlock | undefined, statements: Statements): Stat
       'Remove the key, and set `muster.control_plane` to 3 or 5.',
     )
   }
-  if (ha?.enable === false) {
+  if (ha?.enabled === false) {
     if (ha.master_nodes === undefined || ha.master_nodes === 0)
-      return { path: 'p2p.auto.ha.enable', value: 1 }
+      return { path: 'p2p.auto.ha.enabled', value: 1 }
     statements.error(
       'p2p.auto.ha.master_nodes',
-      `conflicts with ${statements.place('p2p.auto.ha.enable')}, which means a single server`,
+      `conflicts with ${statements.place('p2p.auto.ha.enabled')}, which means a single server`,
       'Remove one of them.',
     )
     return undefined
@@ -195,7 +202,7 @@ function controlPlaneOf(p2p: P2pBlock | undefined, statements: Statements): Stat
 
 function expectOf(p2p: P2pBlock | undefined, statements: Statements): Stated<number> | undefined {
   const minimum = p2p?.minimum_nodes
-  if (minimum === undefined) return undefined
+  if (minimum === undefined || minimum === 0) return undefined
   statements.warning(
     'p2p.minimum_nodes',
     `is treated as \`muster.bootstrap.expect: ${minimum}\`, so bootstrap is refused if there are ${2 * minimum} or more nodes`,
@@ -212,6 +219,8 @@ function logLevelOf(level: string | undefined): LogLevel | undefined {
     case 'info':
     case 'error':
       return level
+    case 'trace':
+      return 'debug'
     case 'warn':
     case 'warning':
       return 'warn'
@@ -226,7 +235,7 @@ function warnOfP2p({ dynamic_roles, vpn, auto }: P2pBlock, statements: Statement
   if (vpn?.create === false) notYet(statements, 'p2p.vpn.create', 'the overlay is always created')
   if (vpn?.use === false) notYet(statements, 'p2p.vpn.use', 'k3s always runs over the overlay')
   if (vpn?.env !== undefined) notYet(statements, 'p2p.vpn.env', 'muster does not use edgevpn')
-  if (auto?.enable === false) notYet(statements, 'p2p.auto.enable', 'muster always assigns the roles')
+  if (auto?.enabled === false) notYet(statements, 'p2p.auto.enabled', 'muster always assigns the roles')
 }
 
 /** Variables that k3s reads in place of flags that muster derives from the plan. */
@@ -259,8 +268,8 @@ function warnOfK3s(
 }
 
 function apiAddressOf(block: KubeVipBlock | undefined, statements: Statements): ApiAddressKeys {
-  if (block === undefined || block.enable === false) return { address: undefined, device: undefined }
-  const { enable: _, eip, interface: device, ...others } = block
+  if (block === undefined || block.enabled === false) return { address: undefined, device: undefined }
+  const { enabled: _, eip, interface: device, ...others } = block
   for (const [key, value] of Object.entries(others)) {
     if (value !== undefined) notYet(statements, `kubevip.${key}`)
   }

@@ -1,5 +1,6 @@
 import { warnOfAccess } from './access.ts'
 import type { MachineConfig } from './agent-config.ts'
+import { type RegistryAuthBlock, registryAuthFault } from './schema/registry-auth.ts'
 import type { RootBlock } from './schema/root.ts'
 import { helpForConflict, isK3sFile, judgeK3sFiles } from './foreign-k3s.ts'
 import type { WriteFile } from './schema/system.ts'
@@ -33,8 +34,8 @@ export function readMachine(root: RootBlock, statements: Statements, reader: Rea
       continue
     }
     if (key === 'bundles') statements.warning(key, bundleWarning.message, bundleWarning.suggestion)
-    else if (key === 'upgrade' && root.upgrade?.[insecure] === true && reader === 'machine') {
-      for (const other of Object.keys(root.upgrade).filter((each) => each !== insecure))
+    else if (key === 'upgrade' && upgradeKeys.some((each) => root.upgrade?.[each]) && reader === 'machine') {
+      for (const other of Object.keys(root.upgrade!).filter((each) => !upgradeKeys.includes(each)))
         notYet(statements, `upgrade.${other}`, instead[key])
     } else if (!onMachines.has(key)) notYet(statements, key, instead[key])
     else if (reader === 'agent') {
@@ -55,6 +56,8 @@ export function readMachine(root: RootBlock, statements: Statements, reader: Rea
     warnOfFiles(root.write_files, ['write_files'], statements)
     warnOfInstallers(root.runcmd, ['runcmd'], statements)
   }
+  readLogin(root, 'install', statements)
+  const upgradeLogin = readLogin(root, 'upgrade', statements)
   const machine: MachineConfig = {
     users: root.users ?? [],
     sshAuthorizedKeys: root.ssh_authorized_keys ?? [],
@@ -67,12 +70,27 @@ export function readMachine(root: RootBlock, statements: Statements, reader: Rea
     install: root.install,
     ...(root.wifi && { wifi: root.wifi }),
     ...(root.upgrade?.[insecure] === true && { allowsInsecureUpgrades: true }),
+    ...(upgradeLogin && { upgradeLogin }),
   }
   if (reader === 'machine') warnOfAccess(machine, statements)
   return machine
 }
 
 const insecure = 'allow-insecure-registries'
+/** The keys of `upgrade` that have an effect. */
+const upgradeKeys: readonly string[] = [insecure, 'registry-auth']
+
+function readLogin(
+  root: RootBlock,
+  block: 'install' | 'upgrade',
+  statements: Statements,
+): RegistryAuthBlock | undefined {
+  const login = root[block]?.['registry-auth'] as RegistryAuthBlock | undefined
+  const fault = login && registryAuthFault(login)
+  const suggestion = 'Set `username` and `password`, or one of `auth`, `identity-token` and `file`.'
+  if (fault !== undefined) statements.error(`${block}.registry-auth`, fault, suggestion)
+  return login
+}
 
 function warnOfInstall(root: RootBlock, statements: Statements): void {
   if ([root.install?.['bundles'] ?? []].flat().length > 0)

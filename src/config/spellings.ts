@@ -5,10 +5,12 @@ import { rewrite } from './rewrite.ts'
 const switches: ReadonlyMap<string, readonly [written: string, meant: string]> = new Map([
   ['k3s', ['enable', 'enabled']],
   ['k3s-agent', ['enable', 'enabled']],
-  ['kubevip', ['enabled', 'enable']],
+  ['kubevip', ['enable', 'enabled']],
+  ['p2p.auto', ['enable', 'enabled']],
+  ['p2p.auto.ha', ['enable', 'enabled']],
 ])
 
-/** Corrects the few misspellings that are common in Kairos' files and have only one meaning, with a warning for each. */
+/** Replaces Kairos' older spellings, and warns of the few misspellings that are common in its files and have only one meaning. */
 export function withUsualSpellings(file: LocatedMap, report: Report): LocatedMap {
   return rewrite(file, ({ at, value }, key) => {
     if (/^(write_files|stages\..+\.\d+\.files)\.\d+\.name$/.test(key)) {
@@ -19,10 +21,11 @@ export function withUsualSpellings(file: LocatedMap, report: Report): LocatedMap
     if (names === undefined || value.kind !== 'map') return value
     const [written, meant] = names
     const [entry, other] = [value.entries.get(written), value.entries.get(meant)]
-    if (entry === undefined) return value
+    if (entry === undefined || (toPlain(entry.value) === undefined && !key.startsWith('k3s'))) return value
     if (other !== undefined && toPlain(other.value) !== toPlain(entry.value))
       report.error(entry.at, `${key}.${written}`, `contradicts \`${key}.${meant}\``, 'Remove this key.')
-    else report.warning(entry.at, `${key}.${written}`, `is read as \`${key}.${meant}\``)
+    else if (key.startsWith('k3s'))
+      report.warning(entry.at, `${key}.${written}`, `is read as \`${key}.${meant}\``)
     const entries = new Map(value.entries).set(meant, other ?? entry)
     entries.delete(written)
     return { ...value, entries }

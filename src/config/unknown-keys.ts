@@ -1,7 +1,8 @@
 import { overlayDeviceName } from '../core/k3s/files.ts'
 import type { Report } from './diagnostics.ts'
 import type { JsonSchema } from './json-schema.ts'
-import { schemaAt } from './json-schema.ts'
+import { configSchema, schemaAt } from './json-schema.ts'
+import { unsupportedKairosKey } from './kairos-unsupported.ts'
 import type { LocatedMap } from './positions.ts'
 import { positionOf } from './positions.ts'
 import { blankAfterColon, closest } from './suggest.ts'
@@ -50,11 +51,14 @@ export function reportUnknownKeys(
   const unnamed = keys.filter((key) => {
     const path = [...parent, key].map((part) => (typeof part === 'number' ? '*' : part)).join('.')
     const removal = ownValue(removedKeys, path)
+    const ofKairos = schema === configSchema() ? unsupportedKairosKey(path) : undefined
     const near = closest(key, free)
     const remedy =
       ownValue(remedies, path) ?? nestedSpelling(key, parent, schema) ?? (near && `Did you mean \`${near}\`?`)
     if (nameOf(key) !== key) reportKey(key, `unknown key \`${nameOf(key)}:…\``, blankAfterColon(key))
     else if (removal !== undefined) reportKey(key, removal, 'Remove the key.')
+    else if (ofKairos !== undefined)
+      reportKey(key, 'is a key of Kairos that muster does not support', ofKairos.remedy)
     else if (remedy !== undefined) reportKey(key, `unknown key \`${key}\``, remedy)
     else return true
     return false

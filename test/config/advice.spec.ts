@@ -21,7 +21,10 @@ it.each([
     'install: {system.size: 4096}',
     'install.system.size: unknown key `system.size`|Nest the keys: `system:`, with `size:` indented below it.',
   ],
-  ['install: {device: sda}', 'install.device: expected `auto` or a path such as `/dev/disk/by-id/…`|'],
+  [
+    'install: {device: sda}',
+    'install.device: expected `auto` or a path such as `/dev/disk/by-id/…`; `install.disk` selects one by its properties|',
+  ],
   [
     'stages: {boot: [{files: [{path: /a, encoding: b65}]}]}',
     'stages.boot.0.files.0.encoding: expected b64, base64, gz, gzip, gz+b64, gz+base64, gzip+b64, gzip+base64 or text/plain|Did you mean `b64`?',

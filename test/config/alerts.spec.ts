@@ -15,6 +15,23 @@ it.each([
   ['https://discord.com/api/webhooks/1/x/slack', 'slack'],
   ['http://monitor:9093/am/api/v2/alerts', 'alertmanager'],
   ['https://example.com/ntfy', 'json'],
+  ['https://discord.com/api/v10/webhooks/1/x/slack?thread_id=2', 'slack'],
+  ['https://a.zulipchat.com/api/v1/external/slack_incoming?api_key=x&stream=1', 'slack'],
+  [
+    'https://prod-1.westeurope.logic.azure.com/workflows/1/triggers/manual/paths/invoke?sp=%2Frun&sig=x',
+    'teams',
+  ],
+  [
+    'https://a.b.environment.api.powerplatform.com/powerautomate/automations/direct/workflows/1?sig=x',
+    'teams',
+  ],
+  ['https://chat.googleapis.com/v1/spaces/A/messages?key=k&token=t%3D', 'text'],
+  [`https://example.com/chat/hooks/${'a1'.repeat(13)}`, 'text'],
+  [`https://example.com/hooks/${'a1'.repeat(12)}/${'Tk'.repeat(24)}`, 'text'],
+  ['https://api.telegram.org/bot1:A-b/sendMessage?chat_id=-100', 'telegram'],
+  ['https://example.com/push/message?token=A1', 'gotify'],
+  ['https://hooks.zapier.com/hooks/catch/1/a/', 'json'],
+  ['https://example.com/a.logic.azure.com/hooks/deploy', 'json'],
 ])('takes %s for %s', (webhookUrl, format) => {
   expect(read(`webhook_url: ${webhookUrl}`).config?.alerts).toMatchObject({ webhookUrl, format })
 })
@@ -24,6 +41,15 @@ it("sends Slack's format to the URL that Discord's button copies", () => {
     webhookUrl: 'https://discord.com/api/webhooks/1/x/slack',
     format: 'slack',
   })
+})
+
+it("takes the text and the markup out of Telegram's URL, and asks for a chat", () => {
+  const bot = 'https://api.telegram.org/bot1:s3cret'
+  const { config } = read(`webhook_url: ${bot}/sendMessage?chat_id=7&text=hi&parse_mode=HTML`)
+  expect(config?.alerts?.webhookUrl).toBe(`${bot}/sendMessage?chat_id=7`)
+  const { diagnostics } = read(`webhook_url: ${bot}/getUpdates`)
+  expect(diagnostics).toContainEqual(expect.objectContaining({ message: 'names no chat' }))
+  expect(JSON.stringify(diagnostics)).not.toContain('s3cret')
 })
 
 it.each(['', '/', '/api/v1/alerts'])("finds Alertmanager's API from the path '%s'", (path) => {

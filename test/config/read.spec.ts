@@ -173,7 +173,11 @@ describe('mistakes', () => {
       ['muster: {control_plane: 9}'],
       '1.yaml:1:25 muster.control_plane: must be at most 7, found 9',
     ],
-    ['unknown word', ['p2p: {role: boss}'], '1.yaml:1:13 p2p.role: expected master, control-plane or worker'],
+    [
+      'unknown word',
+      ['p2p: {role: boss}'],
+      '1.yaml:1:13 p2p.role: expected master, control-plane, worker or none',
+    ],
     ['missing key', ['users:\n- shell: /bin/sh\n'], '1.yaml:2:3 users.0.name: is required'],
     [
       'two tokens in one file',
@@ -470,7 +474,7 @@ reset: {reboot: true, reset-oem: false}
       [],
     ],
     ['p2p: {network_id: other}', []],
-    ['p2p: {auto: {enable: false}}', ['p2p.auto.enable']],
+    ['p2p: {auto: {enable: false}}', ['p2p.auto.enabled']],
     ['p2p: {minimum_nodes: 2}', ['p2p.minimum_nodes']],
     ['k3s: {env: {K3S_URL: x, K3S_LOG: y}}', ['k3s.env.K3S_URL', 'k3s.env.K3S_LOG']],
     ['k3s: {env: {HTTP_PROXY: x}}', []],

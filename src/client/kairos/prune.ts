@@ -1,6 +1,7 @@
 import { writtenWords } from '../../config/k3s-args.ts'
 import { isOwnedFlag } from '../../config/k3s-flags.ts'
 import { plannedVariables } from '../../config/kairos.ts'
+import { unsupportedKairosKey } from '../../config/kairos-unsupported.ts'
 import type { Located, LocatedList, LocatedMap, LocatedScalar } from '../../config/positions.ts'
 import { rewrite } from '../../config/rewrite.ts'
 import { idleKeys } from '../../config/schema/cloud-init.ts'
@@ -16,7 +17,7 @@ const dropped: readonly (readonly [keys: RegExp, reason: string])[] = [
   [/^p2p\.(network_token|network_id)$/, 'the site has a new token'],
   [/^p2p\.minimum_nodes$/, '--machines sets how many nodes bootstrap the cluster'],
   [/^p2p\.vpn$/, "k3s always runs over muster's own overlay network"],
-  [/^p2p\.(dynamic_roles|auto\.enable)$/, 'muster always assigns the roles, and replaces lost servers'],
+  [/^p2p\.(dynamic_roles|auto\.enabled)$/, 'muster always assigns the roles, and replaces lost servers'],
   [/^k3s(-agent)?\.replace_(args|env)$/, 'muster always adds its own flags'],
   [/^kubevip\.(version|image|manifest_url|static_pod|args)$/, 'muster holds the virtual IP without kube-vip'],
   [
@@ -29,10 +30,8 @@ const dropped: readonly (readonly [keys: RegExp, reason: string])[] = [
   ],
   [/^install\.force$/, 'it would erase an installed muster node that boots a new ISO'],
   [/^install\.(grub-entry-name|grub_options\.(?!extra_(active_)?cmdline$).+)$/, 'muster does not use GRUB'],
-  [/^install\.ssh_hardening$/, 'set `ssh_pwauth: false`, or write a file in /etc/ssh/sshd_config.d'],
-  [/^install\.env$/, 'use `environment` in a step of `stages.boot`'],
   [/^(upgrade|reset)\.extra-dirs-rootfs$/, 'those in `install.extra-dirs-rootfs` are created at every boot'],
-  [/^upgrade\.(?!allow-insecure-registries$)/, 'use `muster site upgrade`'],
+  [/^upgrade\.(?!allow-insecure-registries$|registry-auth)/, 'use `muster site upgrade`'],
   [/^reset\./, 'use `muster machine reset`'],
   [
     /^(kcrypt|bind-(public-)?pcrs|install\.skip_copy_kcrypt_plugin)$/,
@@ -62,7 +61,11 @@ function reasonToDrop(key: string): string | undefined {
   const [, block, variable] = /^(k3s|k3s-agent)\.env\.(K3S_(?!DATASTORE_).*)$/.exec(key) ?? []
   if (variable !== undefined)
     return plannedVariables.test(variable) ? 'muster sets it' : `pass it as a flag in \`${block}.args\``
-  return dropped.find(([keys]) => keys.test(key))?.[1]
+  const unsupported = unsupportedKairosKey(key)
+  const remedy = unsupported?.isDispensable && unsupported.remedy.replace(/^Remove it: |\.$/g, '')
+  return (
+    dropped.find(([keys]) => keys.test(key))?.[1] ?? remedy?.replace(/^./, (first) => first.toLowerCase())
+  )
 }
 
 /** Also gives each flag one item with its value, so that the lists of two files can be compared. */

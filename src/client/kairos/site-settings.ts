@@ -29,7 +29,7 @@ export function withSiteSettings(
     throw usage(
       '--erase always could erase the wrong disk, because the files name different ones: pass --erase ask',
     )
-  const countsServers = has('p2p.auto.ha.master_nodes') || flagAt(shared, 'p2p.auto.ha.enable') === false
+  const countsServers = has('p2p.auto.ha.master_nodes') || flagAt(shared, 'p2p.auto.ha.enabled') === false
   const decided = {
     hostname: has('fqdn'),
     ssh_pwauth: hasLogin,

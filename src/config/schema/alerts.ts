@@ -1,7 +1,15 @@
 import { z } from 'zod'
 import { duration, oneOf, text } from './fields.ts'
 
-export type AlertFormat = 'json' | 'ntfy' | 'slack' | 'alertmanager'
+export type AlertFormat =
+  | 'json'
+  | 'ntfy'
+  | 'slack'
+  | 'teams'
+  | 'telegram'
+  | 'gotify'
+  | 'text'
+  | 'alertmanager'
 
 export interface AlertsBlock {
   webhook_url?: string | undefined
@@ -18,7 +26,7 @@ export const alertsSchema: z.ZodType<AlertsBlock | undefined> = z
   .strictObject({
     webhook_url: text('Gets a POST when something needs a person, and when that ends. It is a secret.'),
     format: oneOf(
-      ['json', 'ntfy', 'slack', 'alertmanager'],
+      ['json', 'ntfy', 'slack', 'teams', 'telegram', 'gotify', 'text', 'alertmanager'],
       'What the webhook expects. Default: what its URL suggests, or else `json`.',
     ),
     after: duration('How long a problem must last before it is reported.', alertDefaults.afterMs),

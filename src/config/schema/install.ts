@@ -1,6 +1,7 @@
 import { z } from 'zod'
 import { dataDisksSchema, diskSelectorSchema } from './disks.ts'
 import { anything, flag, oneOf, pattern, text, texts, variables, whole } from './fields.ts'
+import { registryAuthSchema } from './registry-auth.ts'
 
 /** Kairos' block `install:`. It is checked here and applied by the installer. */
 export type InstallBlock = Record<string, unknown>
@@ -51,7 +52,7 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
     auto: flag('Install automatically at boot.'),
     device: pattern(
       /^(auto|\/.+)$/,
-      '`auto` or a path such as `/dev/disk/by-id/…`',
+      '`auto` or a path such as `/dev/disk/by-id/…`; `install.disk` selects one by its properties',
       'Disk to install to: `auto` (the default), a device, or a path under /dev/disk/by-*.',
     ),
     disk: diskSelectorSchema
@@ -107,6 +108,9 @@ export const installSchema: z.ZodType<InstallBlock | undefined> = z
     'allow-insecure-registries': flag(
       'Let the installer use a registry with plain HTTP or an untrusted certificate. The image must still be signed.',
     ),
+    'registry-auth': registryAuthSchema
+      .optional()
+      .describe('Login for the registry of `source`. Pods do not get it.'),
     wipe: oneOf(
       ['none', 'foreign'],
       'Which disks may be overwritten. `foreign` allows disks that hold data of another system.',
@@ -132,6 +136,11 @@ export const upgradeSchema: z.ZodType<InstallBlock | undefined> = z
     'allow-insecure-registries': flag(
       'Let an installed machine use a registry with plain HTTP or an untrusted certificate. The image must still be signed.',
     ),
+    'registry-auth': registryAuthSchema
+      .optional()
+      .describe(
+        'Login for the registry from which an installed machine pulls a new image. Pods do not get it.',
+      ),
     recovery: flag('Upgrade the recovery system.'),
     system: image,
     'recovery-system': image,
@@ -139,7 +148,9 @@ export const upgradeSchema: z.ZodType<InstallBlock | undefined> = z
     'extra-dirs-rootfs': texts('Directories to create.'),
   })
   .optional()
-  .describe('Kairos upgrade settings. Ignored except for `allow-insecure-registries`: use `muster upgrade`.')
+  .describe(
+    'Kairos upgrade settings. Ignored except for `allow-insecure-registries` and `registry-auth`: use `muster upgrade`.',
+  )
 
 /** Schema of Kairos' `reset:`. */
 export const resetSchema: z.ZodType<InstallBlock | undefined> = z

@@ -6,32 +6,38 @@ import type { Variables } from './fields.ts'
 export interface P2pBlock {
   network_token?: string | undefined
   network_id?: string | undefined
-  role?: 'master' | 'control-plane' | 'worker' | undefined
+  role?: 'master' | 'control-plane' | 'worker' | 'none' | undefined
   dns?: boolean | undefined
   loglevel?: string | undefined
   minimum_nodes?: number | undefined
   disable_dht?: boolean | undefined
   dynamic_roles?: boolean | undefined
   vpn?: { create?: boolean | undefined; use?: boolean | undefined; env?: Variables | undefined } | undefined
-  auto?: { enable?: boolean | undefined; ha?: HighAvailabilityBlock | undefined } | undefined
+  auto?: { enabled?: boolean | undefined; ha?: HighAvailabilityBlock | undefined } | undefined
 }
 
 /** Kairos' block `p2p.auto.ha:`. */
 export interface HighAvailabilityBlock {
-  enable?: boolean | undefined
+  enabled?: boolean | undefined
   master_nodes?: number | undefined
   external_db?: string | undefined
 }
+
+/** It becomes `enabled` before the schema is applied (spellings.ts). */
+const olderSpelling = flag('Older spelling of `enabled`.')
 
 /** Schema of Kairos' `p2p:`. */
 export const p2pSchema: z.ZodType<P2pBlock | undefined> = z
   .strictObject({
     network_token: text('The network token, as in `muster.token`.'),
     network_id: text('Name of one of several clusters that share a token.'),
-    role: oneOf(['master', 'control-plane', 'worker'], 'The only role that this node may have.'),
+    role: oneOf(
+      ['master', 'control-plane', 'worker', 'none'],
+      'The only role that this node may have. `none` allows any.',
+    ),
     dns: flag('Resolve the names of nodes, as in `muster.dns`.'),
-    loglevel: oneOf(['debug', 'info', 'warn', 'warning', 'error', 'fatal', 'panic'], 'Log level.'),
-    minimum_nodes: whole(1, 4_096, 'Number of nodes to wait for before assigning roles.'),
+    loglevel: oneOf(['trace', 'debug', 'info', 'warn', 'warning', 'error', 'fatal', 'panic'], 'Log level.'),
+    minimum_nodes: whole(0, 4_096, 'Number of nodes to wait for before assigning roles.'),
     disable_dht: flag('Discover nodes only on the local network.'),
     dynamic_roles: flag('Reassign the roles of lost nodes.'),
     vpn: z
@@ -44,10 +50,12 @@ export const p2pSchema: z.ZodType<P2pBlock | undefined> = z
       .describe('The overlay network.'),
     auto: z
       .strictObject({
-        enable: flag('Whether roles are assigned automatically.'),
+        enabled: flag('Whether roles are assigned automatically.'),
+        enable: olderSpelling,
         ha: z
           .strictObject({
-            enable: flag('Run more than one server.'),
+            enabled: flag('Run more than one server.'),
+            enable: olderSpelling,
             master_nodes: whole(0, 6, 'Number of servers in addition to the first.'),
             external_db: z.string().optional().describe('An external database instead of etcd.'),
           })
@@ -87,7 +95,7 @@ export function kairosK3sSchema(role: string): z.ZodType<KairosK3sBlock | undefi
 
 /** Kairos' block `kubevip:`. */
 export interface KubeVipBlock {
-  enable?: boolean | undefined
+  enabled?: boolean | undefined
   eip?: string | undefined
   interface?: string | undefined
   version?: string | undefined
@@ -100,7 +108,8 @@ export interface KubeVipBlock {
 /** Schema of Kairos' `kubevip:`. */
 export const kubeVipSchema: z.ZodType<KubeVipBlock | undefined> = z
   .strictObject({
-    enable: flag('Whether kube-vip runs. Default: true if `eip` is set.'),
+    enabled: flag('Whether kube-vip runs. Default: true if `eip` is set.'),
+    enable: olderSpelling,
     eip: text('Virtual IP of the API.'),
     interface: text('Network interface for the virtual IP.'),
     version: text('Version of kube-vip.'),

@@ -2,7 +2,7 @@ import { chmodSync, rmSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { configPaths, imageFiles, kernelParameters, systemPaths } from '../model/layout.ts'
 import type { AgentConfig, ConfigSource, Diagnostic, Rule } from '../../config/index.ts'
-import { asWarnings, readConfig, readSeed, withSiteFile } from '../../config/index.ts'
+import { asWarnings, readConfig, readSeed, unwrapVolume, withSiteFile } from '../../config/index.ts'
 import type { TriedConfig } from '../site-config/site-config.ts'
 import { errorLocations, siteConfigOfMachine } from '../site-config/site-config.ts'
 import { errorText, messageOf } from '../../errors/index.ts'
@@ -11,6 +11,7 @@ import { siteFilesRule } from './checks/site-files-rule.ts'
 import type { Machine, MachineMode } from './machine.ts'
 import { readBoot } from './machine.ts'
 import {
+  bytesIfThere,
   exists,
   jsonAt,
   makeDirectory,
@@ -260,7 +261,8 @@ export async function seedSources(machine: Machine): Promise<Found> {
       return { ...nothingFound, leftOut: [why] }
     }
     try {
-      return readSeed(label, (path) => savedIfThere(root, `${seedMount}/${path}`), pciCards(root))
+      const read = await unwrapVolume(label, (path) => bytesIfThere(root, `${seedMount}/${path}`))
+      return readSeed(label, read, pciCards(root))
     } finally {
       await run(['umount', target])
     }

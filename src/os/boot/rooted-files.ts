@@ -37,7 +37,7 @@ export function savedIfThere(root: string, path: string): SavedText | undefined 
   return bytes && savedText(bytes)
 }
 
-function bytesIfThere(root: string, path: string): Buffer | undefined {
+export function bytesIfThere(root: string, path: string): Buffer | undefined {
   try {
     return readFileSync(under(root, path))
   } catch (error) {

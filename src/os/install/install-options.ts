@@ -1,6 +1,6 @@
 import { fieldsOf } from '../../core/model/json.ts'
 import type { ExtraPartition, RequestedPartitions } from '../model/partitions.ts'
-import type { RuleViolation, Rule } from '../../config/index.ts'
+import { type Rule, type RuleViolation, unsupportedKairosKey } from '../../config/index.ts'
 import { isObject, textOf } from '../../core/model/json.ts'
 import type { DataDiskRule } from '../model/data-disks.ts'
 import { dataDiskRules, ruleFaults } from '../model/data-disks.ts'
@@ -46,6 +46,7 @@ const elsewhere = new Set([
   'ephemeral_mounts',
   'extra-dirs-rootfs',
   'allow-insecure-registries',
+  'registry-auth',
   'bundles',
   'grub-entry-name',
   'nousers',
@@ -94,7 +95,9 @@ export function readInstallOptions(block: Readonly<Record<string, unknown>> | un
   const faults: RuleViolation[] = []
   const no: Refuse = (key, why) => void faults.push({ path: `install.${key}`, message: why })
   for (const [key, value] of Object.entries(install)) {
-    if (!known.has(key) && !elsewhere.has(key) && !isEmpty(value)) no(key, 'is not supported')
+    if (known.has(key) || elsewhere.has(key) || isEmpty(value)) continue
+    const suggestion = unsupportedKairosKey(`install.${key}`)?.remedy
+    faults.push({ path: `install.${key}`, message: 'is not supported', ...(suggestion && { suggestion }) })
   }
   if (install['no-format'] === true)
     no(

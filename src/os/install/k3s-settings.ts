@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { AgentConfig } from '../../config/index.ts'
+import type { AgentConfig, RegistryAuthBlock } from '../../config/index.ts'
 import {
   isK3sFile,
   k3sValueIn,
@@ -43,6 +43,14 @@ function ownEnvironment(root: string): Environment {
 export async function proxyEnvironmentOf(root: string): Promise<Environment> {
   const k3s = (await configOf(root))?.k3s
   return { ...k3s?.agentEnvironment, ...k3s?.serverEnvironment, ...ownEnvironment(root) }
+}
+
+/** The login that the configuration has for the installer's image, or for a new one. */
+export async function registryAuthOf(root: string, isLive: boolean): Promise<RegistryAuthBlock | undefined> {
+  const machine = (await configOf(root))?.machine
+  return isLive
+    ? (machine?.install?.['registry-auth'] as RegistryAuthBlock | undefined)
+    : machine?.upgradeLogin
 }
 
 /** How k3s pulls images on this machine, or will once it runs. muster's own variables take precedence. */

@@ -8,8 +8,9 @@ import { dockerAccess } from '../registry/docker-access.ts'
 import type { RegistrySource, RegistrySourceOptions } from '../registry/image-source.ts'
 import { openRegistrySource } from '../registry/image-source.ts'
 import { nodeAccess } from '../registry/node-access.ts'
-import { pullSettingsOf } from './k3s-settings.ts'
+import { pullSettingsOf, registryAuthOf } from './k3s-settings.ts'
 import { architectureOfMachine } from './machine-facts.ts'
+import { withRegistryAuth } from './registry-auth.ts'
 
 /** Who asks a registry. */
 export interface RegistryUser extends Omit<RegistrySourceOptions, 'access'> {
@@ -27,7 +28,10 @@ export async function openInRegistry(
   reference: string,
   { root, architecture = architectureOfMachine(), ...options }: RegistryUser,
 ): Promise<RegistrySource> {
-  return openRegistrySource(reference, architecture, { ...options, access: await accessOf(root) })
+  const usual = await accessOf(root)
+  const login = await registryAuthOf(root, existsSync(join(root, machineMarks.live)))
+  const access = login === undefined ? usual : withRegistryAuth(usual, reference, login, root)
+  return openRegistrySource(reference, architecture, { ...options, access })
 }
 
 /** A machine with muster's image reaches registries as its k3s does, and any other computer as Docker does. */

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { json } from 'node:stream/consumers'
+import { json, text as textOf } from 'node:stream/consumers'
 import { expect, it, onTestFinished } from 'vitest'
 import { askedPauseMs } from '../../../src/system/refusal.ts'
 import { VirtualTime } from '../../support/virtual-time.ts'
@@ -45,6 +45,37 @@ it('lets no text become a mention or a link in a chat', async () => {
   expect(requests).toMatchObject([{ body: { text, mrkdwn: false } }])
   await receiversAt(`http://${host}`, 'slack').notify([{ ...alertOn('h1'), message: '<'.repeat(900) }])
   expect(requests[1]).toMatchObject({ body: { text: expect.stringMatching(/^[^]{1900,1998};…$/) } })
+})
+
+it('sends each chat the fields that it documents, and no others', async () => {
+  const { host, requests } = await recorder()
+  for (const format of ['text', 'gotify', 'teams'] as const)
+    await receiversAt(`http://${host}`, format).notify([alertOn('<users/all> @all')])
+  const title = `${siteName}: DiskFull (<users/all> @all)`
+  const heading = { type: 'RichTextBlock', inlines: [{ type: 'TextRun', text: title, weight: 'Bolder' }] }
+  const content = expect.objectContaining({ type: 'AdaptiveCard', body: expect.arrayContaining([heading]) })
+  const card = { contentType: 'application/vnd.microsoft.card.adaptive', contentUrl: null, content }
+  expect(requests).toEqual(
+    [
+      { text: expect.stringContaining('DiskFull (<\u200Busers/all> @\u200Ball)\n') },
+      { title, message: expect.stringContaining('muster why'), priority: 8 },
+      { type: 'message', attachments: [card] },
+    ].map((body) => ({ url: '/', body })),
+  )
+})
+
+it("fits any number of alerts into one of Telegram's messages", async () => {
+  let form = new URLSearchParams()
+  const host = await serve((request, response) => {
+    void textOf(request).then((body) => {
+      form = new URLSearchParams(body)
+      response.end()
+    })
+  })
+  await receiversAt(`http://${host}`, 'telegram').notify(
+    Array.from({ length: 128 }, (_, at) => alertOn(`a&${at}`)),
+  )
+  expect(form.get('text')).toMatch(/^.*DiskFull \(a&0\)[^]{1000,4000}shows \d+ more\.$/)
 })
 
 it.each([

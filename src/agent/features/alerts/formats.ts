@@ -23,7 +23,7 @@ export const testAlertName = 'Test'
 /** A smaller difference between the clocks is not corrected. */
 export const skewMsMax = 60_000
 
-/** Discord takes 2000 characters, Slack 4000, and ntfy 4096 bytes. The title needs room too. */
+/** Discord takes 2000 characters, Slack 4000, Telegram 4096, and ntfy 4096 bytes. The title needs room too. */
 const textBytesMax = 1_700
 const slackLengthMax = 2_000
 
@@ -50,19 +50,18 @@ export const formats: Readonly<Record<AlertsConfig['format'], (notification: Not
       headers: {
         'content-type': 'text/plain; charset=utf-8',
         'x-title': `=?UTF-8?B?${Buffer.from(titleOf(notification)).toString('base64')}?=`,
-        'x-priority': firing.some(({ severity }) => severity === 'critical') ? 'high' : 'default',
+        'x-priority': isCritical(notification) ? 'high' : 'default',
         'x-tags': firing.length > 0 ? 'warning' : 'white_check_mark',
       },
       body: textOf(notification.alerts),
     }
   },
   slack: (notification) => {
-    const text = `${titleOf(notification)}\n${textOf(notification.alerts)}`
+    // Mattermost and Discord take this format too.
+    const text = withoutMentions(messageOf(notification))
       .replaceAll('&', '&amp;')
       .replaceAll('<', '&lt;')
       .replaceAll('>', '&gt;')
-      // Mattermost and Discord take this format, and would find mentions and links in any text.
-      .replaceAll(/(?<!\w)@|\](?=\()/g, '$&\u200B')
     // Escaping makes it longer, and a receiver that refuses a message would refuse it forever.
     const fitting =
       text.length <= slackLengthMax
@@ -73,6 +72,35 @@ export const formats: Readonly<Record<AlertsConfig['format'], (notification: Not
             .toWellFormed()}…`
     return json({ text: fitting, mrkdwn: false, unfurl_links: false, unfurl_media: false })
   },
+  // A workflow accepts any body, and fails later unless it finds a card. A run of text, unlike a block, has no markup.
+  teams: (notification) => {
+    const body = messageOf(notification)
+      .split(/\n+/)
+      .map((text, at) => ({
+        type: 'RichTextBlock',
+        inlines: [{ type: 'TextRun', text, weight: at === 0 ? 'Bolder' : 'Default' }],
+      }))
+    const content = { type: 'AdaptiveCard', version: '1.2', body, msteams: { width: 'Full' } }
+    const card = { contentType: 'application/vnd.microsoft.card.adaptive', contentUrl: null, content }
+    return json({ type: 'message', attachments: [card] })
+  },
+  // The chat is in the URL.
+  telegram: (notification) => ({
+    headers: { 'content-type': 'application/x-www-form-urlencoded' },
+    body: new URLSearchParams({
+      text: withoutMentions(messageOf(notification)),
+      link_preview_options: JSON.stringify({ is_disabled: true }),
+    }).toString(),
+  }),
+  // Its app makes a sound from priority 4 on, and pops up from 8 on.
+  gotify: (notification) =>
+    json({
+      title: titleOf(notification),
+      message: textOf(notification.alerts),
+      priority: isCritical(notification) ? 8 : 5,
+    }),
+  // Google Chat refuses any other field, and has its mentions and links in angle brackets.
+  text: (notification) => json({ text: withoutMentions(messageOf(notification)).replaceAll('<', '<\u200B') }),
   alertmanager: ({ site, siteId, alerts, nowMs, skewMs }) =>
     json(
       alerts.flatMap((alert) =>
@@ -104,6 +132,19 @@ function endsOf(alert: Alert, nowMs: number): readonly number[] {
 
 function json(value: object): Payload {
   return { headers: { 'content-type': 'application/json' }, body: JSON.stringify(value) }
+}
+
+function isCritical({ alerts }: Notification): boolean {
+  return alerts.some((alert) => isFiring(alert) && alert.severity === 'critical')
+}
+
+function messageOf(notification: Notification): string {
+  return `${titleOf(notification)}\n${textOf(notification.alerts)}`
+}
+
+/** A chat would find mentions and Markdown's links in any text. */
+function withoutMentions(text: string): string {
+  return text.replaceAll(/(?<!\w)@|\](?=\()/g, '$&\u200B')
 }
 
 function subjectOf({ name, node }: Alert): string {
