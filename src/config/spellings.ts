@@ -10,7 +10,7 @@ const switches: ReadonlyMap<string, readonly [written: string, meant: string]> =
   ['p2p.auto.ha', ['enable', 'enabled']],
 ])
 
-/** Replaces Kairos' older spellings, and warns of the few misspellings that are common in its files and have only one meaning. */
+/** Corrects Kairos' deprecated spellings, and the few misspellings that are common and have only one meaning, with a warning for each. */
 export function withUsualSpellings(file: LocatedMap, report: Report): LocatedMap {
   return rewrite(file, ({ at, value }, key) => {
     if (/^(write_files|stages\..+\.\d+\.files)\.\d+\.name$/.test(key)) {
@@ -21,7 +21,7 @@ export function withUsualSpellings(file: LocatedMap, report: Report): LocatedMap
     if (names === undefined || value.kind !== 'map') return value
     const [written, meant] = names
     const [entry, other] = [value.entries.get(written), value.entries.get(meant)]
-    if (entry === undefined || (toPlain(entry.value) === undefined && !key.startsWith('k3s'))) return value
+    if (entry === undefined) return value
     if (other !== undefined && toPlain(other.value) !== toPlain(entry.value))
       report.error(entry.at, `${key}.${written}`, `contradicts \`${key}.${meant}\``, 'Remove this key.')
     else if (key.startsWith('k3s'))

@@ -45,7 +45,7 @@ describe('Kairos’ block `kubevip`', () => {
   })
 
   it('says nothing if it is switched off', () => {
-    const { config, diagnostics } = read('kubevip: {enable: false, eip: 192.168.1.110, version: v1}\n')
+    const { config, diagnostics } = read('kubevip: {enabled: false, eip: 192.168.1.110, version: v1}\n')
     expect(diagnostics).toEqual([])
     expect(config?.k3s.apiAddress).toBeUndefined()
     expect(config?.spec.k3s.tlsSan).toEqual([])

@@ -11,7 +11,10 @@ const read = (text: string): ReturnType<typeof validateConfig> =>
 
 it.each([
   ['k3s: {enable: true}', ['warning k3s.enable']],
-  ['p2p: {role: none, loglevel: trace, minimum_nodes: 0, auto: {enabled: true, enable: true}}', []],
+  [
+    'p2p: {role: none, loglevel: trace, minimum_nodes: 0, auto: {enabled: true, enable: true}}',
+    ['warning p2p.auto.enable'],
+  ],
   ['p2p: {auto: {ha: {enabled: true, enable: false}}}', ['error p2p.auto.ha.enable']],
   ['upgrade: {registry-auth: {username: a, password: 0123}, reboot: true}', ['warning upgrade.reboot']],
   ['install: {registry-auth: {}}', []],

@@ -419,7 +419,7 @@ p2p:
   loglevel: warning
   minimum_nodes: 3
   vpn: {create: false, use: false, env: {DHCP: "true", MTU: 1200}}
-  auto: {enable: true, ha: {enable: true, master_nodes: 2}}
+  auto: {enabled: true, ha: {enabled: true, master_nodes: 2}}
 k3s:
   enabled: true
   embedded_registry: true
@@ -470,11 +470,11 @@ reset: {reboot: true, reset-oem: false}
   it.each([
     ['p2p: {dns: true}', []],
     [
-      'p2p: {dns: false, dynamic_roles: false, network_id: kairos, vpn: {create: true, use: true}, auto: {enable: true}}',
+      'p2p: {dns: false, dynamic_roles: false, network_id: kairos, vpn: {create: true, use: true}, auto: {enabled: true}}',
       [],
     ],
     ['p2p: {network_id: other}', []],
-    ['p2p: {auto: {enable: false}}', ['p2p.auto.enabled']],
+    ['p2p: {auto: {enabled: false}}', ['p2p.auto.enabled']],
     ['p2p: {minimum_nodes: 2}', ['p2p.minimum_nodes']],
     ['k3s: {env: {K3S_URL: x, K3S_LOG: y}}', ['k3s.env.K3S_URL', 'k3s.env.K3S_LOG']],
     ['k3s: {env: {HTTP_PROXY: x}}', []],
@@ -510,6 +510,6 @@ reset: {reboot: true, reset-oem: false}
   })
 
   it('one server, where high availability is switched off', () => {
-    expect(read('p2p: {auto: {ha: {enable: false}}}').config?.spec.controlPlane).toBe(1)
+    expect(read('p2p: {auto: {ha: {enabled: false}}}').config?.spec.controlPlane).toBe(1)
   })
 })

@@ -171,6 +171,12 @@ vlans: {eth0.101: {id: 101, link: eth0, dhcp4: true}}`)
   expect(files['eth0.network']).toContain('LinkLocalAddressing=ipv4')
 })
 
+it('version 1 needs no item for the members of a bond, and the last of two equal keys counts', () => {
+  const files = ofNetwork(`version: 1
+config: [{type: bond, name: a, name: b, bond_interfaces: [ens3], subnets: [{type: dhcp}]}]`)
+  expect(files['ens3.network']).toMatch(/Name=ens3 .* Bond=b$/)
+})
+
 it('names the keys that have no effect', () => {
   const text = `version: 2\nethernets: {a: {set-name: lan, wakeonlan: false, nameservers: {search: [example.com]}}}`
   expect(seedOf({ 'network-config': text }).notes).toEqual([

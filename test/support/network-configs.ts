@@ -161,15 +161,19 @@ const subnet4 = fc.oneof(
   one({ type: 'dhcp' }, { type: 'dhcp4' }, { type: 'manual' }),
   fc
     .tuple(
-      one({ address: '192.0.2.10/24' }, { address: '192.0.2.10', netmask: '255.255.255.0' }),
+      one(
+        { address: '192.0.2.10' },
+        { address: '192.0.2.10/24' },
+        { address: '192.0.2.10', netmask: '255.255.255.0' },
+      ),
       some({
         gateway: one('192.0.2.1'),
         mtu: one(1_400),
         dns_nameservers: servers,
         routes: few(
           some(
-            { metric },
-            { network: one('10.1.0.0'), netmask: one('255.255.0.0'), gateway: one('192.0.2.2', '0.0.0.0') },
+            { metric, netmask: one('255.255.0.0') },
+            { network: one('10.1.0.0'), gateway: one('192.0.2.2', '0.0.0.0') },
           ),
         ),
       }),
@@ -180,7 +184,7 @@ const subnet6 = fc.oneof(
   fc.record({ type: one('dhcp6', 'ipv6_slaac', 'ipv6_dhcpv6-stateless', 'ipv6_dhcpv6-stateful') }),
   some(
     { gateway: one('2001:db8::1'), mtu: one(1_280) },
-    { type: one('static', 'static6'), address: one('2001:db8::10/64') },
+    { type: one('static', 'static6'), address: one('2001:db8::10/64', '2001:db8::10') },
   ),
 )
 const link1 = (type: string, name: string, always: Fields = {}) =>

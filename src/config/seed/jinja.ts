@@ -16,14 +16,22 @@ interface Syntax {
   readonly test?: Syntax
 }
 
+interface Value {
+  readonly type: string
+  readonly value: unknown
+}
+
+/** The library's own declarations do not resolve under Node's rules for modules. */
+const LenientInterpreter = Interpreter as new (environment: unknown) => {
+  evaluate(node: Syntax | undefined, environment: unknown): Value
+  run(program: unknown): Value
+}
+
 /** Where cloud-init would put a placeholder into the file, or decide by a value that muster lacks, this one throws. */
-class StrictInterpreter extends Interpreter {
+class StrictInterpreter extends LenientInterpreter {
   #guards = 0
 
-  override evaluate(
-    ...[statement, environment]: Parameters<Interpreter['evaluate']>
-  ): ReturnType<Interpreter['evaluate']> {
-    const node = statement as Syntax | undefined
+  override evaluate(node: Syntax | undefined, environment: unknown): Value {
     const asked = (
       node?.filter?.callee ??
       node?.filter ??
@@ -31,7 +39,7 @@ class StrictInterpreter extends Interpreter {
     )?.value
     const guard = Number(/^(default|d|defined|undefined)$/.test(String(asked ?? '')))
     this.#guards += guard
-    const result = super.evaluate(statement, environment)
+    const result = super.evaluate(node, environment)
     this.#guards -= guard
     if (
       this.#guards === 0 &&

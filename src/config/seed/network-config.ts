@@ -159,9 +159,14 @@ export function linksOfVersion1(config: unknown): readonly Link[] {
   )
   if (routes.length > 0 && (only === undefined || others.length > 0))
     throw new Untranslatable('a `route` of its own names no link: put it under `routes` of a subnet')
-  return links.map((link) =>
-    link === only ? { ...link, routes: [...(link.routes ?? []), ...routes] } : link,
+  // A member or a carrier needs no item of its own.
+  const implied = new Set(
+    links.flatMap(({ lower = [] }) => lower).filter((each) => !links.some(({ name }) => name === each)),
   )
+  return [
+    ...links.map((link) => (link === only ? { ...link, routes: [...(link.routes ?? []), ...routes] } : link)),
+    ...[...implied].map((name): Link => ({ name, kind: 'card' })),
+  ]
 }
 
 function ofSubnets(
@@ -179,7 +184,9 @@ function ofSubnets(
     dhcp4: dhcp(/^dhcp4?$/),
     dhcp6: dhcp(/^dhcp6$|^ipv6_/),
     acceptsRa,
-    addresses: fixed.map(({ address = '', netmask, prefix }) => withLength(address, prefix ?? netmask)),
+    addresses: fixed.map(({ address = '', netmask, prefix }) =>
+      withLength(address, prefix ?? netmask ?? usualLength(address)),
+    ),
     routes: subnets.flatMap(({ gateway, metric, routes }) => [
       ...(gateway ? [routeOf({ gateway, metric })] : []),
       ...routes.map((route) => routeOf({ ...route, metric: route.metric ?? metric })),
@@ -195,11 +202,13 @@ function routeOf({
   gateway,
   metric,
 }: z.infer<typeof route1>): Route {
-  const to =
-    destination === undefined
-      ? 'default'
-      : prefix === undefined
-        ? destination
-        : withLength(destination, prefix)
+  const isDefault =
+    destination === undefined || (prefix === undefined && /^(default|0\/0|0\.0\.0\.0|::)$/.test(destination))
+  const to = isDefault ? 'default' : withLength(destination, prefix ?? usualLength(destination))
   return { to, via: gateway, more: { Metric: metric } }
+}
+
+/** What cloud-init assumes for an address or a destination without a length. */
+function usualLength(address: string): string {
+  return address.includes(':') ? '64' : '24'
 }

@@ -30,7 +30,7 @@ export function filesOfVolume(label: string): VolumeFiles {
 
 /**
  * YAML or JSON, with strings for all scalars, so that no address is taken for a number. Keys without a value are dropped.
- * Throws Untranslatable.
+ * Of a repeated key, the last counts, as for cloud-init. Throws Untranslatable.
  */
 export function valuesOf(text: string): unknown {
   if (text.includes('\uFFFD')) throw new Untranslatable('it is not text')
@@ -42,7 +42,7 @@ export function valuesOf(text: string): unknown {
     return typeof value === 'string' && /^(null|~|)$/.test(value) ? undefined : value
   }
   try {
-    return parse(text, tidy, { schema: 'failsafe', merge: true, logLevel: 'error' })
+    return parse(text, tidy, { schema: 'failsafe', merge: true, uniqueKeys: false, logLevel: 'error' })
   } catch (error) {
     if (!(error instanceof YAMLParseError)) throw error
     const mistake = likelyMistake(text, error.linePos?.[0].line ?? 1, error.message)
