@@ -24,8 +24,7 @@ export function withUsualSpellings(file: LocatedMap, report: Report): LocatedMap
     if (entry === undefined) return value
     if (other !== undefined && toPlain(other.value) !== toPlain(entry.value))
       report.error(entry.at, `${key}.${written}`, `contradicts \`${key}.${meant}\``, 'Remove this key.')
-    else if (key.startsWith('k3s'))
-      report.warning(entry.at, `${key}.${written}`, `is read as \`${key}.${meant}\``)
+    else report.warning(entry.at, `${key}.${written}`, `is read as \`${key}.${meant}\``)
     const entries = new Map(value.entries).set(meant, other ?? entry)
     entries.delete(written)
     return { ...value, entries }

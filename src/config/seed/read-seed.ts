@@ -77,7 +77,7 @@ export function readSeed(label: string, read: ReadFile, cards: readonly string[]
   return {
     sources: [
       ...(Object.values(own).some(Boolean)
-        ? [{ name: '45_machine.yaml', path: `${label}:/${meta}`, text }]
+        ? [{ name: '45_machine.yaml', path: `${label} (translated into 45_machine.yaml)`, text }]
         : []),
       ...(hasUserData ? [{ name: '50_cidata.yaml', path: `${label}:/${user}`, ...userData }] : []),
     ],
