@@ -21,7 +21,8 @@ export function withUsualSpellings(file: LocatedMap, report: Report): LocatedMap
     if (names === undefined || value.kind !== 'map') return value
     const [written, meant] = names
     const [entry, other] = [value.entries.get(written), value.entries.get(meant)]
-    if (entry === undefined) return value
+    // The schema has the deprecated spellings, so one without a value is reported under its own name.
+    if (entry === undefined || (toPlain(entry.value) === undefined && !key.startsWith('k3s'))) return value
     if (other !== undefined && toPlain(other.value) !== toPlain(entry.value))
       report.error(entry.at, `${key}.${written}`, `contradicts \`${key}.${meant}\``, 'Remove this key.')
     else report.warning(entry.at, `${key}.${written}`, `is read as \`${key}.${meant}\``)
