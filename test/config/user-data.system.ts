@@ -8,6 +8,8 @@ import { mimeOf, unwrapped } from '../support/user-data.ts'
 
 const one = fc.constantFrom
 const text = one('a', 'b', 'Grüße = 1')
+/** cloud-init garbles other characters in an archive and in a compressed part. */
+const ascii = (content: string): string => content.replaceAll(/[üß]/g, '')
 const list = fc.array(text, { maxLength: 3 })
 const values = (more: object) =>
   fc.record({ text, number: fc.nat(9), list, ...more }, { requiredKeys: ['text'] })
@@ -38,11 +40,11 @@ const inMime = fc
   .tuple(part, one('text/cloud-config', 'text/plain', 'text/x-shellscript', 'application/x-gzip'))
   .map(([{ content, rule }, type]): [string, string] => [
     `Content-Type: ${type}; charset="utf-8"\nContent-Transfer-Encoding: base64${rule ? `\nX-Merge-Type: ${rule}` : ''}`,
-    // cloud-init loses the headers of a compressed part, and its characters beyond ASCII.
     type.endsWith('gzip')
-      ? gzipSync(content.replaceAll(/[üß]/g, '')).toString('base64')
+      ? gzipSync(ascii(content)).toString('base64')
       : Buffer.from(content).toString('base64'),
   ])
+  // cloud-init loses the headers of a compressed part.
   .filter(([headers]) => !/gzip[^]*Merge/.test(headers))
 
 const several = { minLength: 2, maxLength: 4 }
@@ -54,7 +56,7 @@ const userData = fc
         .array(part, several)
         .map(
           (parts) =>
-            `#cloud-config-archive\n${stringify(parts.map(({ content, rule }) => ({ content, 'Merge-Type': rule })))}`,
+            `#cloud-config-archive\n${stringify(parts.map(({ content, rule }) => ({ content: ascii(content), 'Merge-Type': rule })))}`,
         ),
     ),
     fc.boolean(),
