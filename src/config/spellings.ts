@@ -5,10 +5,12 @@ import { rewrite } from './rewrite.ts'
 const switches: ReadonlyMap<string, readonly [written: string, meant: string]> = new Map([
   ['k3s', ['enable', 'enabled']],
   ['k3s-agent', ['enable', 'enabled']],
-  ['kubevip', ['enabled', 'enable']],
+  ['kubevip', ['enable', 'enabled']],
+  ['p2p.auto', ['enable', 'enabled']],
+  ['p2p.auto.ha', ['enable', 'enabled']],
 ])
 
-/** Corrects the few misspellings that are common in Kairos' files and have only one meaning, with a warning for each. */
+/** Corrects Kairos' deprecated spellings, and the few misspellings that are common and have only one meaning, with a warning for each. */
 export function withUsualSpellings(file: LocatedMap, report: Report): LocatedMap {
   return rewrite(file, ({ at, value }, key) => {
     if (/^(write_files|stages\..+\.\d+\.files)\.\d+\.name$/.test(key)) {
@@ -19,7 +21,8 @@ export function withUsualSpellings(file: LocatedMap, report: Report): LocatedMap
     if (names === undefined || value.kind !== 'map') return value
     const [written, meant] = names
     const [entry, other] = [value.entries.get(written), value.entries.get(meant)]
-    if (entry === undefined) return value
+    // The schema has the deprecated spellings, so one without a value is reported under its own name.
+    if (entry === undefined || (toPlain(entry.value) === undefined && !key.startsWith('k3s'))) return value
     if (other !== undefined && toPlain(other.value) !== toPlain(entry.value))
       report.error(entry.at, `${key}.${written}`, `contradicts \`${key}.${meant}\``, 'Remove this key.')
     else report.warning(entry.at, `${key}.${written}`, `is read as \`${key}.${meant}\``)

@@ -173,7 +173,11 @@ describe('mistakes', () => {
       ['muster: {control_plane: 9}'],
       '1.yaml:1:25 muster.control_plane: must be at most 7, found 9',
     ],
-    ['unknown word', ['p2p: {role: boss}'], '1.yaml:1:13 p2p.role: expected master, control-plane or worker'],
+    [
+      'unknown word',
+      ['p2p: {role: boss}'],
+      '1.yaml:1:13 p2p.role: expected master, control-plane, worker or none',
+    ],
     ['missing key', ['users:\n- shell: /bin/sh\n'], '1.yaml:2:3 users.0.name: is required'],
     [
       'two tokens in one file',
@@ -415,7 +419,7 @@ p2p:
   loglevel: warning
   minimum_nodes: 3
   vpn: {create: false, use: false, env: {DHCP: "true", MTU: 1200}}
-  auto: {enable: true, ha: {enable: true, master_nodes: 2}}
+  auto: {enabled: true, ha: {enabled: true, master_nodes: 2}}
 k3s:
   enabled: true
   embedded_registry: true
@@ -466,11 +470,11 @@ reset: {reboot: true, reset-oem: false}
   it.each([
     ['p2p: {dns: true}', []],
     [
-      'p2p: {dns: false, dynamic_roles: false, network_id: kairos, vpn: {create: true, use: true}, auto: {enable: true}}',
+      'p2p: {dns: false, dynamic_roles: false, network_id: kairos, vpn: {create: true, use: true}, auto: {enabled: true}}',
       [],
     ],
     ['p2p: {network_id: other}', []],
-    ['p2p: {auto: {enable: false}}', ['p2p.auto.enable']],
+    ['p2p: {auto: {enabled: false}}', ['p2p.auto.enabled']],
     ['p2p: {minimum_nodes: 2}', ['p2p.minimum_nodes']],
     ['k3s: {env: {K3S_URL: x, K3S_LOG: y}}', ['k3s.env.K3S_URL', 'k3s.env.K3S_LOG']],
     ['k3s: {env: {HTTP_PROXY: x}}', []],
@@ -506,6 +510,6 @@ reset: {reboot: true, reset-oem: false}
   })
 
   it('one server, where high availability is switched off', () => {
-    expect(read('p2p: {auto: {ha: {enable: false}}}').config?.spec.controlPlane).toBe(1)
+    expect(read('p2p: {auto: {ha: {enabled: false}}}').config?.spec.controlPlane).toBe(1)
   })
 })
