@@ -66,14 +66,20 @@ export async function loseDisk(owner: Owner, which: Sequence['losesDisk']): Prom
     if (owner.site.folder !== '') await adopt(owner, config, key)
     on = (await installAll(owner, config, 1))[0]!
     await owner.until(() => demand(on!.etcd !== undefined, 'finishes', 'the new machine has no cluster'))
-    await owner.must(`restore ${path} ${signed}`, on)
+    await bringClusterBack(owner, `restore ${path} ${signed}`, on)
   } else {
     for (const node of owner.nodes) await untilMissed(owner, node, [victim])
-    if (!keepsQuorum) await owner.must(`recover --lost ${victim.id} ${signed}`, on)
+    if (!keepsQuorum) await bringClusterBack(owner, `recover --lost ${victim.id} ${signed}`, on)
   }
   await bringVolumesBack(owner, on, signed)
   await shopRuns(owner)
   demand(shop.settings === settings, 'protected', `the claims have ${shop.settings}, not ${settings}`)
+}
+
+/** The command is pending if a volume needs the owner's word, and then names it. */
+async function bringClusterBack(owner: Owner, line: string, on: Machine): Promise<void> {
+  const { exit, stderr } = await owner.suffer(line, on, {})
+  demand(exit === (/the volume \S+ .*is not back/.test(stderr) ? 3 : 0), 'succeeds', stderr)
 }
 
 /** As the manual's table for a volume that is not back, and with the flag that an error names. */
