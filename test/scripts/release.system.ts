@@ -76,3 +76,11 @@ it('the workflows pass actionlint, and call only scripts that exist', async () =
   expect(called).toContain('release')
   expect(called.filter((name) => !(name in scripts))).toEqual([])
 })
+
+it("the workflows' runner allows user namespaces before it starts the container", () => {
+  for (const name of ['sudo', 'docker'])
+    writeFileSync(at(name), `#!/bin/sh\necho ${name} "$@"`, { mode: 0o755 })
+  expect(sh(`PATH=$PWD:$PATH '${repository}/.ci/in-debian' true`)).toMatch(
+    /^sudo sysctl .*apparmor_restrict_unprivileged_userns=0$.*^docker run /ms,
+  )
+})

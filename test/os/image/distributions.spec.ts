@@ -378,6 +378,12 @@ describe('a Dockerfile', () => {
     expect([text.match(/^FROM \S+$/gm), text.includes(` ${word} `)]).toEqual([[`FROM ${image}`], true])
   })
 
+  // topics.list of openSUSE's kernel-firmware-tools: r8169 and r8152 are in realtek, bnx2 and bnx2x in bnx2.
+  it("has the firmware of Realtek's and Broadcom's wired cards on openSUSE", () => {
+    for (const topic of ['network', 'realtek', 'bnx2'])
+      expect(dockerfileOf('opensuse')).toContain(` kernel-firmware-${topic} `)
+  })
+
   it('has the packages of every extension that its family knows', () => {
     for (const { images, extensions } of families)
       for (const name of extensionNames) {
