@@ -1,4 +1,3 @@
-import { gunzipSync } from 'node:zlib'
 import { parse } from 'yaml'
 import { z } from 'zod'
 import { fieldsOf } from '../../core/model/json.ts'
@@ -94,7 +93,10 @@ async function unwrap(
     (await Promise.all(inner.map((each) => unwrap(each, unwrapping, depth + 1)))).flat()
   const instead = (bytes: Uint8Array): ReturnType<typeof unwrap> =>
     within([{ ...part, type: undefined, bytes }])
-  if (isGzip(part.bytes)) return instead(gunzipSync(part.bytes, { maxOutputLength: unpackedBytesMax }))
+  if (isGzip(part.bytes)) {
+    const { gunzipSync } = process.getBuiltinModule('node:zlib')
+    return instead(gunzipSync(part.bytes, { maxOutputLength: unpackedBytesMax }))
+  }
   const saved = savedText(part.bytes)
   if (saved.text.trim() === '' && saved.remark === undefined) return []
   const decoded = part.name === '' ? fromBase64(saved.text) : undefined

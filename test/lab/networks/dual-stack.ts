@@ -9,7 +9,7 @@ import { podsReachEachOther, startWeb } from '../support/pods.ts'
 import { oneLab } from '../support/scenarios.ts'
 
 export function dualStack(): void {
-  const config = labConfig('{expect: 3}', settingsOfGuide('ipv6'))
+  const config = labConfig('{expect: 3}', settingsOfGuide('docs/guides/ipv6.md'))
   const scenario = oneLab({ name: 'dual-stack', nodes: 3, network: 'ipv6-only', config })
 
   scenario('three hosts become one cluster on a link with IPv6 only', async (lab) => {

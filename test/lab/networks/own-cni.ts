@@ -10,7 +10,7 @@ import { oneLab } from '../support/scenarios.ts'
 const mtu = 1_230
 
 export function ownCni(): void {
-  const config = labConfig('{expect: 2}', settingsOfGuide('cni')).replace(
+  const config = labConfig('{expect: 2}', settingsOfGuide('docs/guides/cni.md')).replace(
     'control_plane: 3',
     'control_plane: 1',
   )

@@ -8,7 +8,7 @@ export function labConfig(bootstrap: string, more = ''): string {
 }
 
 /** The lines below `muster:` in the first such block of a guide. */
-export function settingsOfGuide(name: string): string {
-  const guide = readFileSync(new URL(`../../../docs/guides/${name}.md`, import.meta.url), 'utf8')
+export function settingsOfGuide(path: string): string {
+  const guide = readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
   return /```yaml\nmuster:\n([^`]*)/.exec(guide)![1]!
 }

@@ -109,7 +109,8 @@ it('refuses two releases before it downloads them', () => {
 })
 
 it.each([
-  ['v1.37.0+k3s1', /newer/],
+  ['v1.37.0+k3s1', /^$/],
+  ['v1.38.0+k3s1', /newer/],
   ['v2.0.0', /newer/],
   ['v1.33.1+k3s1', /older/],
   ['', /no version/],
