@@ -75,7 +75,7 @@ const measurements: Readonly<Record<string, () => Promise<readonly Figure[]> | r
     ...(await measureAgentStart(bundle, releasedProgram(), 4 * runs)),
     measureCommand(bundle, '`muster version`', 4 * runs),
   ],
-  formation: () => measureFormation(runs, bundle),
+  formation: () => measureFormation(runs, bundle, k3s),
   large: () => measureLargeSite(bundle, nodes, seconds),
   // The flag adds a newer wireguard-go.
   overlay: () => measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']]),

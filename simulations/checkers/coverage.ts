@@ -71,6 +71,9 @@ export const coverageNames = [
   'etcd cluster made',
   'etcd member joined',
   'etcd learner promoted',
+  'etcd learner promoted by k3s',
+  'learner stopped',
+  'team joins in another order',
   'etcd join refused',
   'etcd member removed',
   'etcd removal refused',
@@ -166,6 +169,9 @@ export class Coverage {
 export function coverageWatcher(coverage: Coverage): Watcher {
   const promisedAt = new Map<number, boolean>()
   const writing = new Set<number>()
+  const learners = new Set<number>()
+  /** Machines that are the third of a team. */
+  const thirds = new Set<number>()
   let charters = 0
   const seen = new Set<string>()
   const held = new Map<string, CertifiedHeader['header']>()
@@ -176,7 +182,10 @@ export function coverageWatcher(coverage: Coverage): Watcher {
   /** Machines that run on a disk that was put back. */
   const putBack = new Set<number>()
   return {
-    stepping: ({ core }, step) => {
+    stepping: ({ core, index, identity, disk }, step) => {
+      const { phase, grant } = (disk.document?.chain.at(-1) as CertifiedHeader | undefined)?.header ?? {}
+      if (phase === 'granted' && grant?.team[2] === identity?.id) thirds.add(index)
+      else thirds.delete(index)
       const isDue = core?.view().k3sObservation?.certificatesEnd === 'soon'
       if (isDue && step.kind === 'start' && step.restart) coverage.count('certificates renewed')
     },
@@ -249,6 +258,7 @@ export function coverageWatcher(coverage: Coverage): Watcher {
         (machine.disk.document?.values.k3s as { initialised: boolean; stated: boolean } | undefined) ??
         undefined
       const newest = machine.disk.document?.chain.at(-1) as CertifiedHeader | undefined
+      if (learners.delete(machine.index)) coverage.count('learner stopped')
       if (writing.delete(machine.index)) coverage.count('crash while a persist was under way')
       if (promisedAt.get(machine.index) === true) {
         coverage.count(
@@ -306,7 +316,12 @@ export function coverageWatcher(coverage: Coverage): Watcher {
         )
       }
     },
-    k3s: ({ what }) => {
+    k3s: ({ what, machine, detail, etcd }) => {
+      if (what === 'joined') learners.add(machine)
+      if (what === 'promoted') learners.delete(machine)
+      if (what === 'promoted' && detail === 'k3s') coverage.count('etcd learner promoted by k3s')
+      if (what === 'joined' && etcd?.members.length === 2 && thirds.has(machine))
+        coverage.count('team joins in another order')
       if (what === 'cluster made') coverage.count('etcd cluster made')
       if (what === 'joined') coverage.count('etcd member joined')
       if (what === 'promoted') coverage.count('etcd learner promoted')

@@ -125,10 +125,13 @@ export function executionChecker(world: () => World, violations: Violations, gra
     })
   }
 
-  /** The team joins one by one: etcd's refusal of a second learner is only a second line of defence. */
-  const checkRefused = ({ detail }: K3sEvent, machine: Machine): void => {
-    if (heldBy(machine).plan?.header.phase !== 'granted' || !detail.includes('too many learner')) return
-    broken('S6', machine.index, 'joins while another server of the team is a learner')
+  /** etcd would promote a learner that does not run, and count it towards its quorum. */
+  const checkPromotion = ({ index }: Machine): void => {
+    const { k3s } = world()
+    const { key = '', memberId } = k3s.placeOf(index).etcd ?? {}
+    const member = k3s.etcds.get(key)?.members.find(({ id }) => id === memberId)
+    if (member?.learner === true && member.since === undefined)
+      broken('S6', index, 'asks for the promotion of a learner that does not run')
   }
 
   /** A first server with an older disk has restored etcd a second time, and no client has written to that one. */
@@ -264,6 +267,7 @@ export function executionChecker(world: () => World, violations: Violations, gra
       const isForEpoch = step.kind === 'restore' || (step.kind === 'clear' && step.sealAs !== undefined)
       if (step.kind === 'stop' || isForEpoch) triedToStopAt.set(machine.index, world().timeline.now)
       if (step.kind === 'clear') clearingWith.set(machine.index, isForEpoch ? headersOn(machine) : [])
+      if (step.kind === 'promote') checkPromotion(machine)
       if (step.kind !== 'start' && step.kind !== 'configure') return
       const now = heldBy(machine)
       const before = heldBefore.get(machine.index)
@@ -283,7 +287,6 @@ export function executionChecker(world: () => World, violations: Violations, gra
     k3s: (event) => {
       const machine = world().machines[event.machine] as Machine
       if (event.what === 'cluster made') checkMade(event, machine)
-      else if (event.what === 'join refused') checkRefused(event, machine)
       else if (event.what === 'joined') checkJoined(event, machine)
       else if (event.what === 'cleared') checkCleared(event, machine)
       else if (event.what === 'running') checkRunning(machine)

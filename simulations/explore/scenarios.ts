@@ -278,6 +278,11 @@ const executions: readonly (readonly [name: string, expected: string, rules: Exe
     { machines: abc, chain: [charter, together], decisions: { activate: 1, revoke: 1 } },
   ],
   [
+    'k3s: a team of three joins in any order; power lost twice',
+    'safe',
+    { machines: abc, chain: [charter, together], decisions: { activate: 1 }, faults: { crashes: 2 } },
+  ],
+  [
     'k3s: a server leaves the plan and comes back; power lost once',
     'safe',
     {
@@ -319,6 +324,17 @@ const executions: readonly (readonly [name: string, expected: string, rules: Exe
       decisions: {},
       faults: { crashes: 1, losses: 1 },
       without: 'persist-before-act',
+    },
+  ],
+  [
+    'broken: a learner that is promoted after it died',
+    'S6',
+    {
+      machines: abc,
+      chain: [charter, together],
+      decisions: {},
+      faults: { crashes: 1 },
+      without: 'living-learner',
     },
   ],
   [

@@ -12,7 +12,8 @@ import { taggedDigest } from './tagged-crypto.ts'
 //  * a full token pins the CA: a joiner refuses a server with another one;
 //  * a server joins as a learner; etcd has one learner at a time, refuses a node name that it lists, and a change that
 //    its own voters could not carry (strict reconfiguration, etcd 3.6);
-//  * the leader promotes a learner that has caught up, and k3s evicts one without progress for five minutes;
+//  * etcd promotes a learner that has caught up when it is asked to, alive or not. k3s asks now and then, and evicts one
+//    without progress for five minutes;
 //  * a removed member writes a tombstone and stops; the unit does not start while there is one. A member that was off
 //    then may instead try to start forever, without a tombstone;
 //  * a server whose Node object is deleted removes itself from etcd, and again if it comes back while it still has the
@@ -219,6 +220,8 @@ export class K3sSite {
         place.files = ''
         place.unit = 'absent'
         break
+      case 'promote':
+        return this.#askForPromotion(machine, place, step.servers)
       case 'remove-member':
         return this.#remove(machine, place, step.memberId)
       case 'confirm-removal':
@@ -235,6 +238,9 @@ export class K3sSite {
     const etcd = this.#etcdOf(place)
     const quorum =
       server && etcd !== undefined && this.#isMember(place) && this.#reach.hasQuorum(etcd, machine)
+    const member = etcd?.members.find(({ id }) => id === place.etcd?.memberId)
+    const answers = quorum && this.#reach.answers(machine)
+    const isLearner = answers && member?.learner === true && this.#hasCaughtUp(member)
     const hung = this.#hung.get(machine)?.part ?? (this.#around.hangs(machine) ? 'k3s' : undefined)
     return {
       ...(hung !== undefined && place.unit === 'running' && { hung }),
@@ -247,6 +253,7 @@ export class K3sSite {
       ready: server ? ready && quorum : ready && place.registered,
       hasEtcdData: place.etcd !== undefined,
       ...(place.etcd === undefined ? {} : { etcdMember: place.etcd.memberId }),
+      ...(isLearner && { isLearner }),
       ...(place.writes.length === 0 || quorum
         ? {}
         : { database: { revision: place.writes.length, writtenAt: Math.floor(place.writtenAt / 1_000) } }),
@@ -257,7 +264,7 @@ export class K3sSite {
       caHash: place.authority,
       configured: place.files,
       access: accessKeyIn(place.access),
-      members: quorum && ready ? listed(etcd) : undefined,
+      members: answers && member?.learner === false ? listed(etcd) : undefined,
     }
   }
 
@@ -485,18 +492,43 @@ export class K3sSite {
     )
     if (leader === undefined) return
     const runs = this.#reach.runs(learner) && this.#around.reaches(leader.machine, learner.machine)
-    if (runs && learner.since !== undefined && now >= learner.since + catchUpMs) {
-      learner.learner = false
-      learner.name = `m${learner.machine}`
-      this.#around.tell({ machine: learner.machine, what: 'promoted', detail: learner.id, etcd })
-      // Its k3s works now, and finds the Node object that is still to be deleted.
-      if (now < (etcd.deleted.get(learner.machine) ?? 0)) this.deleteNode(learner.machine)
+    if (runs && this.#hasCaughtUp(learner)) {
+      this.#promote(etcd, learner, 'k3s')
     } else if (runs) {
       learner.progressAt = now
     } else if (now >= learner.progressAt + learnerEvictMs) {
       this.#drop(etcd, learner)
       this.#around.tell({ machine: learner.machine, what: 'evicted', detail: learner.id, etcd })
     }
+  }
+
+  #hasCaughtUp({ since }: Member): boolean {
+    return since !== undefined && this.#around.timeline.now >= since + catchUpMs
+  }
+
+  #askForPromotion(machine: number, place: Place, servers: readonly string[]): K3sStepResult {
+    const etcd = this.#etcdOf(place)
+    const learner = etcd?.members.find((one) => one.id === place.etcd?.memberId && one.learner)
+    if (etcd === undefined || learner === undefined) return { kind: 'done', step: 'promote' }
+    const isHeard = etcd.members.some(
+      (voter) =>
+        !voter.learner &&
+        servers.includes(voter.address) &&
+        this.#reach.runs(voter) &&
+        this.#around.reaches(machine, voter.machine) &&
+        this.#reach.hasQuorum(etcd, voter.machine),
+    )
+    if (!isHeard) return { kind: 'failed', step: 'promote', detail: 'no voter answers' }
+    this.#promote(etcd, learner, 'muster')
+    return { kind: 'done', step: 'promote' }
+  }
+
+  #promote(etcd: Etcd, learner: Member, by: 'k3s' | 'muster'): void {
+    learner.learner = false
+    learner.name = `m${learner.machine}`
+    this.#around.tell({ machine: learner.machine, what: 'promoted', detail: by, etcd })
+    // Its k3s works now, and finds the Node object that is still to be deleted.
+    if (this.#around.timeline.now < (etcd.deleted.get(learner.machine) ?? 0)) this.deleteNode(learner.machine)
   }
 
   #stop(machine: number, place: Place): void {

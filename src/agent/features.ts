@@ -14,6 +14,7 @@ import { netbootFeature } from './features/netboot/index.ts'
 import { nodeStatusFeature } from './features/node-status/index.ts'
 import { nodesFeature } from './features/nodes/index.ts'
 import { podsFeature } from './features/pods/index.ts'
+import { preloadFeature } from './features/preload/index.ts'
 import { rolloutsFeature } from './features/rollouts/index.ts'
 import { rolloutObjectFeature } from './features/rollout-object/index.ts'
 import { RolloutWatch } from './features/rollout-object/watch.ts'
@@ -88,6 +89,7 @@ export async function createFeatures(context: Context): Promise<Features> {
   const { writeStatus } = context.backupFiles
   const features = assemble([
     clock,
+    preloadFeature(context),
     apiAddress,
     backups,
     encryption,

@@ -137,6 +137,8 @@ function describeStep(step: K3sStep): string {
       return `restarting k3s, because ${step.reason}`
     case 'clear':
       return `moving the k3s data aside: ${step.reason}`
+    case 'promote':
+      return 'asking etcd to make this server a voting member'
     case 'remove-member':
       return `removing etcd member ${step.memberId}`
     case 'confirm-removal':

@@ -1,10 +1,11 @@
+import { unitAlive } from '../core/k3s/decision.ts'
 import type { K3sObservation } from '../core/k3s/types.ts'
 import type { PlanHeader } from '../core/model/plan.ts'
 
 /** While servers join, each waits for what the others see of etcd. */
 const joiningMs = 1_000
-/** From when a joining server's etcd serves until it is ready. */
-const almostReadyMs = 200
+/** On a machine whose next step the others wait for. */
+const awaitedMs = 200
 
 /** A slow machine rests at least this many times as long as a poll takes it. */
 const restFactor = 4
@@ -24,7 +25,9 @@ export class PollPace {
 }
 
 /** The longest pause that keeps no other node waiting. */
-export function urgentMs(header: PlanHeader | undefined, { members, ready }: K3sObservation): number {
-  if (header?.phase !== 'granted' && header?.openChange?.kind !== 'add') return Number.POSITIVE_INFINITY
-  return members !== undefined && !ready ? almostReadyMs : joiningMs
+export function urgentMs(header: PlanHeader | undefined, observation: K3sObservation): number {
+  const isGranted = header?.phase === 'granted'
+  if (!isGranted && header?.openChange?.kind !== 'add') return Number.POSITIVE_INFINITY
+  const isServer = unitAlive(observation) && !observation.runsAgent
+  return isServer && (isGranted || !observation.ready) ? awaitedMs : joiningMs
 }

@@ -34,6 +34,7 @@ function withDataDisks(k3s: Distribution, root: string): Distribution {
     run: (step) => k3s.run(step),
     kubeconfig: (serverUrl) => k3s.kubeconfig(serverUrl),
     version: () => k3s.version(),
+    ...(k3s.preload && { preload: k3s.preload.bind(k3s) }),
     ...(k3s.handOver && { handOver: k3s.handOver.bind(k3s) }),
     ...(k3s.snapshot && { snapshot: k3s.snapshot.bind(k3s) }),
     ...(k3s.rehearse && { rehearse: k3s.rehearse.bind(k3s) }),

@@ -181,6 +181,8 @@ export interface Distribution {
   run(step: K3sStep): Promise<K3sStepResult>
   /** Observes the machine, the local API and etcd. Does not throw if one of them is not there yet. */
   observe(): Promise<K3sObservation>
+  /** Begins the slow work of a first start. Undefined: there is none to do here. */
+  preload?(): Promise<Preloading | undefined>
   /** Makes another server the leader of etcd, if this one is: one at these addresses, or else any. Never throws. */
   handOver?(to?: readonly string[]): Promise<void>
   /** A snapshot of this server's etcd, after a linearizable read. Undefined without quorum, or if etcd does not answer. */
@@ -191,6 +193,16 @@ export interface Distribution {
   kubeconfig(serverUrl: string): Promise<string | undefined>
   /** Undefined: there is no working binary. Empty: it has not said its version yet. */
   version(): Promise<string | undefined>
+}
+
+/** What k3s would do at its first start, done ahead of it. */
+export interface Preloading {
+  /**
+   * Ends the work, so that k3s may start. Resolves with the reason if it has failed, which costs only time.
+   * @param how.waits whether an import is completed first
+   * @param how.flags the names of the plan's flags for servers and agents
+   */
+  finish(how: { readonly waits: boolean; readonly flags: readonly string[] }): Promise<string | undefined>
 }
 
 /** A snapshot of etcd, which is read as it is iterated. */
@@ -420,6 +432,8 @@ export interface ServiceUnit {
   readonly environment: Readonly<Record<string, string>>
   /** While this path exists, the service never starts, not even for a restart (k3s: the tombstone). */
   readonly unlessExists?: string
+  /** It starts only once the machine has a routable address, or has waited for one in vain. */
+  readonly waitsForNetwork?: boolean
   /** It does not tell systemd when it is ready, as k3s does. */
   readonly isPlain?: boolean
 }

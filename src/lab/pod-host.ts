@@ -59,4 +59,6 @@ async function linkImages(root: string, images: string): Promise<void> {
     rmSync(link, { force: true })
     symlinkSync(join(images, name), link)
   }
+  // As the muster OS leaves it after a power cut.
+  writeFileSync(join(directory, '.cache.json'), '')
 }

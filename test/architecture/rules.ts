@@ -230,7 +230,7 @@ function findCycles(files: readonly SourceFile[]): Violation[] {
 /** The files that may send HTTP themselves, and why. */
 const httpClients: Readonly<Record<string, string>> = {
   'src/system/http.ts': 'the shared client',
-  'src/adapters/k3s/etcd-leader.ts': 'gRPC',
+  'src/adapters/k3s/etcd-remote.ts': 'gRPC',
   'src/adapters/k3s/hang-probes.ts': 'gRPC',
   'src/adapters/volumes/pods.ts': 'gRPC',
   'src/adapters/k3s/kube-watches.ts': 'HTTP/2 carries all watches over one connection',

@@ -92,8 +92,9 @@ export class VirtualK3s {
       case 'restore':
       case 'prune-nodes':
         throw new Error('only the simulator plays hangs and disasters')
+      case 'promote':
       case 'confirm-removal':
-        // Nobody removes members by hand here.
+        // Here no member is a learner, or is removed manually.
         break
       case 'remove-member': {
         const members = this.#etcds.get(disk.authority) ?? []

@@ -2,9 +2,9 @@ import { accessKeyOf, fingerprintOf } from '../../../src/core/k3s/files.ts'
 import type { K3sStep } from '../../../src/core/k3s/types.ts'
 import { caOf, etcdMember } from '../site.ts'
 import type { Machine, World } from './world.ts'
-import { hasQuorum, planOf } from './world.ts'
+import { hasQuorum, planOf, runs } from './world.ts'
 
-// What the steps of k3s do to a machine and to etcd, and checks of what must never happen (S3, S4, S5, S13, S14).
+// What the steps of k3s do to a machine and to etcd, and checks of what must never happen (S3 to S6, S13, S14).
 
 const clean = { ca: 0, dataGrant: 0, memberId: '', files: '', access: '' } as const
 
@@ -29,6 +29,10 @@ export function act(world: World, index: number, step: K3sStep): World {
       return change({ unit: undefined })
     case 'clear':
       return change({ ...clean, unit: undefined }, clearViolation(world, machine))
+    case 'promote':
+      return runs(machine, machine.dataGrant, machine.memberId)
+        ? (promoted(world, machine) ?? world)
+        : change({}, `S6: ${machine.id} has a learner promoted that does not run`)
     case 'remove-member':
       return removed(world, machine.dataGrant, step.memberId)
     case 'restore':
@@ -90,15 +94,28 @@ function removed(world: World, grant: number, memberId: string): World {
   return { ...world, etcd: { ...world.etcd, [grant]: members } }
 }
 
-/** A started server without data makes its etcd, or joins that of its grant; undefined if it cannot now. */
+/** Makes this machine's learner a voter; undefined if it has none, or etcd has no quorum. */
+export function promoted(world: World, { dataGrant, memberId }: Machine): World | undefined {
+  const before = world.etcd[dataGrant] ?? []
+  if (!before.some(({ id, learner }) => id === memberId && learner) || !hasQuorum(world, dataGrant))
+    return undefined
+  const members = before.map((member) => ({ ...member, learner: false }))
+  return { ...world, etcd: { ...world.etcd, [dataGrant]: members } }
+}
+
+/** A started server without data makes its etcd, or joins that of its grant as its only learner; undefined if it cannot now. */
 export function enterEtcd(world: World, index: number): World | undefined {
   const machine = world.machines[index] as Machine
   const { unit, dataGrant, record, id, joins } = machine
   if (unit === undefined || unit === 'agent' || dataGrant !== 0 || record === undefined) return undefined
   const { grant } = record
   if (unit !== 'server-init' && !hasQuorum(world, grant)) return undefined
-  const member = etcdMember(planOf(world, machine), id, `${grant}${id}${joins}`)
   const others = unit === 'server-init' ? [] : (world.etcd[grant] ?? [])
+  if (others.some(({ learner }) => learner)) return undefined
+  const member = {
+    ...etcdMember(planOf(world, machine), id, `${grant}${id}${joins}`),
+    learner: unit !== 'server-init',
+  }
   const members = [...others, member].toSorted((a, b) => (a.id < b.id ? -1 : 1))
   const etcd = { ...world.etcd, [grant]: members }
   return changed({ ...world, etcd }, index, {

@@ -98,11 +98,11 @@ function dead(parent: ClusterPlan, subject: string): readonly SignedStatement[] 
     .map((voter) => signed(voter, { kind: 'dead', ...aboutOf(parent), subject, incarnation: 1 }))
 }
 
-/** S2: `active` is certified only if the whole team is in etcd, since an active cluster cannot be made again. */
+/** S2: `active` is certified only if the whole team votes in etcd, since an active cluster cannot be made again. */
 function violationOf(world: World, parent: PlanHeader, plan: ClusterPlan): string | undefined {
   if (plan.header.phase !== 'active' || parent.phase === 'active') return undefined
   const grant = plan.header.grant?.number ?? 0
-  const once = (world.etcd[grant] ?? []).length
+  const once = (world.etcd[grant] ?? []).filter(({ learner }) => !learner).length
   const whole = once === plan.header.grant?.team.length && plan.body.caHash === caOf(grant)
   return whole ? undefined : `S2: grant ${grant} is active, and its team has not made the cluster`
 }

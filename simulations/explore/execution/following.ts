@@ -41,8 +41,7 @@ function decide(rules: ExecutionRules, world: World, machine: Machine): K3sDecis
     activeGrants: activeGrants(headers),
     removed: removedMembers(headers, machine.id),
     record: machine.record,
-    observation:
-      rules.without === 'etcd-has-the-last-word' ? observeByPlan(world, machine) : observe(world, machine),
+    observation: observeUnder(rules, world, machine),
     initialised: world.initialised[plan.header.grant?.number ?? 0],
     secrets: machine.secrets,
     lists: rules.without === 'etcd-has-the-last-word' ? listsByPlan(world, machine) : lists(world),
@@ -82,6 +81,17 @@ function lists(world: World): readonly EtcdMemberList[] {
     const { members } = observe(world, machine)
     return members === undefined ? [] : [{ from: machine.id, generation: machine.generation, members }]
   })
+}
+
+function observeUnder({ without }: ExecutionRules, world: World, machine: Machine): K3sObservation {
+  if (without === 'etcd-has-the-last-word') return observeByPlan(world, machine)
+  const seen = observe(world, machine)
+  if (without !== 'living-learner') return seen
+  // The bug: a learner that etcd lists is taken to run.
+  const isListed = world.etcd[machine.dataGrant]?.some(
+    ({ id, learner }) => learner && id === machine.memberId,
+  )
+  return isListed === true ? { ...seen, unit: 'running', isLearner: true } : seen
 }
 
 /** The bug: a machine that the plan does not list as a server is treated as removed from etcd. */

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../src/core/model/ids.ts'
 import type { Machine as Explored, Step } from '../search.ts'
-import { changed, enterEtcd } from './acting.ts'
+import { changed, enterEtcd, promoted } from './acting.ts'
 import { decisions } from './deciding.ts'
 import { lostPower, turn } from './following.ts'
 import type { ExecutionRules } from './rules.ts'
@@ -41,6 +41,9 @@ function* steps(
   yield { label: `${id} takes its turn`, state: turn(rules, world, index, 'on') }
   const entered = enterEtcd(world, index)
   if (entered !== undefined) yield { label: `${id}'s k3s enters etcd`, state: entered }
+  // k3s asks without a look at the learner.
+  const voting = promoted(world, machine)
+  if (voting !== undefined) yield { label: `the leader's k3s promotes ${id}`, state: voting }
   if (crashes > 0) {
     const written = turn(rules, spend('crashes'), index, 'fails-after-writing')
     yield { label: `${id} writes and loses power before it acts`, state: written }

@@ -8,6 +8,8 @@ export type ExecutionSafeguard =
   | 'etcd-has-the-last-word'
   /** A record is written before the step that it announces. */
   | 'persist-before-act'
+  /** A machine asks for a promotion only while its learner runs. */
+  | 'living-learner'
   /** The voters accept only plans that the judge accepts. */
   | 'judge'
 

@@ -7,7 +7,7 @@ import type { InitialisedStatement, SignedStatement } from '../../../src/core/mo
 import { caOf } from '../site.ts'
 
 // Machines with a small model of k3s and etcd. The etcd of each grant has one committed member list, which can be read
-// and changed only while a majority of its members runs.
+// and changed only while a majority of its voters runs.
 
 export interface Machine {
   readonly id: NodeId
@@ -54,22 +54,24 @@ export function newestOf(world: World): ClusterPlan {
   return world.plans.at(-1) as ClusterPlan
 }
 
-/** Whether a majority of this etcd's members runs. */
+/** Whether a majority of this etcd's voters runs. */
 export function hasQuorum(world: World, grant: number): boolean {
-  const members = world.etcd[grant] ?? []
+  const members = (world.etcd[grant] ?? []).filter(({ learner }) => !learner)
   const running = members.filter((member) => world.machines.some((one) => runs(one, grant, member.id)))
   return members.length > 0 && 2 * running.length > members.length
 }
 
-function runs({ unit, dataGrant, memberId }: Machine, grant: number, id: string): boolean {
+/** Whether this member runs on this machine. */
+export function runs({ unit, dataGrant, memberId }: Machine, grant: number, id: string): boolean {
   return unit !== undefined && unit !== 'agent' && dataGrant === grant && memberId === id
 }
 
 /** What a machine observes of its own k3s. */
 export function observe(world: World, machine: Machine): K3sObservation {
   const { unit, dataGrant, memberId, ca, files, access } = machine
-  const listed = world.etcd[dataGrant]?.some((member) => member.id === memberId) === true
-  const serves = runs(machine, dataGrant, memberId) && listed && hasQuorum(world, dataGrant)
+  const listed = world.etcd[dataGrant]?.find((member) => member.id === memberId)
+  const isHeard = runs(machine, dataGrant, memberId) && hasQuorum(world, dataGrant)
+  const serves = isHeard && listed?.learner === false
   return {
     installed: true,
     version: 'v1',
@@ -81,7 +83,8 @@ export function observe(world: World, machine: Machine): K3sObservation {
     hasEtcdData: dataGrant !== 0,
     crashLooping: false,
     certificatesEnd: 'later',
-    tombstone: dataGrant !== 0 && !listed,
+    ...(isHeard && listed?.learner === true && { isLearner: true }),
+    tombstone: dataGrant !== 0 && listed === undefined,
     caHash: ca === 0 ? '' : caOf(ca),
     configured: files,
     access,
@@ -91,21 +94,26 @@ export function observe(world: World, machine: Machine): K3sObservation {
 
 /** The key of a world. Of a plan it has only the decision: all else follows from that, except for the evidence. */
 export function worldKey(world: World): string {
-  const { plans, machines, etcd, initialised, said, budget } = world
+  const { plans, machines, etcd, initialised, said, budget, broken } = world
   return JSON.stringify([
     plans.map(({ header: { phase, grant, openChange } }) => [phase[0], grant?.number, openChange]),
     machines.map((one) =>
       Object.values({ ...one, record: one.record ?? 0, unit: one.unit ?? 0, secrets: one.secrets ?? 0 }),
     ),
-    Object.entries(etcd).map(([grant, members]) => [grant, members.map((member) => member.id)]),
+    Object.entries(etcd).map(([grant, members]) => [grant, membersKey(members)]),
     Object.keys(initialised),
     said.map((one) => statementKey(one)).toSorted(),
     Object.values(budget),
+    broken,
   ])
 }
 
 export function statementKey({ signer, statement }: SignedStatement): string {
-  const members = 'members' in statement ? statement.members.map((member) => member.id).join() : ''
+  const members = 'members' in statement ? membersKey(statement.members) : ''
   const at = 'generation' in statement ? statement.generation : 'grant' in statement ? statement.grant : ''
   return `${signer} ${statement.kind} ${at} ${members}`
+}
+
+function membersKey(members: readonly EtcdMember[]): string {
+  return members.map(({ id, learner }) => (learner ? `${id}?` : id)).join()
 }

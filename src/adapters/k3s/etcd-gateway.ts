@@ -1,10 +1,10 @@
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { EtcdAlarm } from '../../core/k3s/types.ts'
 import type { EtcdMember } from '../../core/model/member.ts'
 import type { EtcdSnapshot } from '../../core/ports.ts'
 import { readPolled } from '../../system/polled-files.ts'
-import type { LeaderMove } from './etcd-leader.ts'
-import { acceptsPeers, moveLeader } from './etcd-leader.ts'
+import { acceptsPeers, callEtcd, type EtcdCredentials } from './etcd-remote.ts'
 import { streamSnapshot } from './etcd-snapshot.ts'
 import type { K3sLayout } from './layout.ts'
 import type { HttpsResponse } from './local-https.ts'
@@ -12,8 +12,8 @@ import { askLocal } from './local-https.ts'
 
 /** k3s' HTTP listener of etcd, which serves the JSON gateway (k3s pkg/etcd, `--listen-client-http-urls`). */
 const gatewayPort = 2382
-/** etcd's client port on every server. It speaks only gRPC. */
-const clientPort = 2379
+/** A learner that has just started needs a moment to catch up. */
+const catchUp = { tries: 10, pauseMs: 200 }
 
 /** etcd of this machine through its JSON gateway, with k3s' own client certificate. */
 export class EtcdGateway {
@@ -82,6 +82,33 @@ export class EtcdGateway {
     await this.#post('/maintenance/transfer-leadership', { targetID: BigInt(`0x${id}`).toString() })
   }
 
+  /** The id of this machine's member, if it is a learner and hears its leader. */
+  async learner(): Promise<bigint | undefined> {
+    const { isLearner, leader, header } = (await this.#status()) ?? {}
+    return isLearner === true && leader !== undefined ? BigInt(header?.member_id ?? 0) : undefined
+  }
+
+  /**
+   * Asks these servers to promote this machine's member, each time right after it has answered as a learner. Resolves
+   * with the reason of a refusal, or undefined once no learner runs here.
+   */
+  async promote(servers: readonly string[]): Promise<string | undefined> {
+    let refusal = 'there is no other server'
+    for (const server of servers) {
+      for (let tries = 0; tries < catchUp.tries; tries += 1) {
+        const [id, credentials] = await Promise.all([this.learner(), this.#credentials()])
+        if (id === undefined || credentials === undefined) return undefined
+        const reason = await callEtcd(server, 'Cluster/MemberPromote', id, credentials)
+        if (reason === undefined) return undefined
+        refusal = `${server}: ${reason}`
+        // Also the start of the refusal for a voter, whose promotion this member has not heard of yet.
+        if (!reason.includes('can only promote a learner')) break
+        await sleep(catchUp.pauseMs)
+      }
+    }
+    return refusal
+  }
+
   /** Removes a member by its hexadecimal id. Resolves with the reason of a refusal, or undefined once it is gone. */
   async remove(memberId: string): Promise<string | undefined> {
     await this.#takeOverFrom(memberId).catch(() => undefined)
@@ -101,8 +128,7 @@ export class EtcdGateway {
     const address = (await this.members())?.find(({ id }) => id === memberId)?.address
     const credentials = await this.#credentials()
     if (address === undefined || credentials === undefined) return
-    const leaderUrl = `https://${address}:${clientPort}`
-    await moveLeader({ leaderUrl, newLeader: BigInt(header.member_id), ...credentials })
+    await callEtcd(address, 'Maintenance/MoveLeader', BigInt(header.member_id), credentials)
     // A new leader refuses to change the members until it has applied its log. A read waits for that.
     await this.members()
   }
@@ -120,7 +146,7 @@ export class EtcdGateway {
     return askLocal({ url, method: 'POST', isPoll, body: JSON.stringify(body), ...credentials })
   }
 
-  async #credentials(): Promise<Credentials | undefined> {
+  async #credentials(): Promise<EtcdCredentials | undefined> {
     const directory = join(this.#layout.tls, 'etcd')
     const [ca, cert, key] = await Promise.all(
       ['server-ca.crt', 'client.crt', 'client.key'].map((name) => readPolled(join(directory, name))),
@@ -149,12 +175,11 @@ function parseAlarm(text: string): readonly EtcdAlarm[] {
   return kind === 'NOSPACE' || kind === 'CORRUPT' ? [{ kind, memberId: BigInt(id).toString(16) }] : []
 }
 
-type Credentials = Pick<LeaderMove, 'ca' | 'cert' | 'key'>
-
 interface GatewayStatus {
   readonly header?: { readonly member_id?: string }
   /** Omitted while there is no leader. */
   readonly leader?: string
+  readonly isLearner?: boolean
   readonly errors?: readonly string[]
 }
 

@@ -13,6 +13,7 @@ import { quoted } from '../../core/k3s/yaml.ts'
 import type {
   Distribution,
   EtcdSnapshot,
+  Preloading,
   RunProgram,
   ServiceManager,
   ServiceState,
@@ -178,6 +179,8 @@ class K3sDriver implements Distribution {
   async #runStep(step: K3sStep): Promise<K3sStepResult> {
     const { services } = this.#components
     const done: K3sStepResult = { kind: 'done', step: step.kind }
+    const unless = (detail: string | undefined): K3sStepResult =>
+      detail === undefined ? done : { kind: 'failed', step: step.kind, detail }
     switch (step.kind) {
       case 'make-authority': {
         const secrets = await makeAuthority(this.#layout, step.grant, this.#components.wallClock())
@@ -195,7 +198,7 @@ class K3sDriver implements Distribution {
             layout.tls,
             this.#components.wallClock().getTime(),
           )) && (await pruneNodes(step, { layout, api: this.#api, nodes }))
-        return isDone ? done : { kind: 'failed', step: step.kind, detail: 'the API is not responding yet' }
+        return unless(isDone ? undefined : 'the API is not responding yet')
       }
       case 'configure':
         await this.#firewall.set(step)
@@ -233,15 +236,25 @@ class K3sDriver implements Distribution {
         if (step.sealAs !== undefined) await (await this.#restorer()).putAside(step.sealAs)
         await removeRoleData(this.#layout, step.byPlan, this.#components.wallClock())
         return done
-      case 'remove-member': {
-        const refusal = await this.#etcd.remove(step.memberId)
-        return refusal === undefined ? done : { kind: 'failed', step: step.kind, detail: refusal }
-      }
-      case 'confirm-removal': {
-        const failure = await confirmRemoval(this.#layout, step.memberId, step.servers)
-        return failure === undefined ? done : { kind: 'failed', step: step.kind, detail: failure }
-      }
+      case 'promote':
+        return unless(await this.#etcd.promote(step.servers))
+      case 'remove-member':
+        return unless(await this.#etcd.remove(step.memberId))
+      case 'confirm-removal':
+        return unless(await confirmRemoval(this.#layout, step.memberId, step.servers))
     }
+  }
+
+  async preload(): Promise<Preloading | undefined> {
+    const version = (await this.version()) ?? ''
+    // Under SELinux, files get their labels from the program that writes them.
+    const isLabelled = await exists(join(this.#init.root, '/sys/fs/selinux/enforce'))
+    const hasRun = await exists(join(this.#layout.agent, 'etc'))
+    if (!version.includes('+k3s') || isLabelled || hasRun) return undefined
+    const { Preload } = await import('./preload.ts')
+    const { binary } = this.#init
+    const tidy = (): Promise<void> => this.#unpacked.tidy()
+    return new Preload({ binary, version, layout: this.#layout, exec: this.#components.exec, tidy })
   }
 
   /** Loaded on demand: most agents never restore anything. */
@@ -279,6 +292,8 @@ class K3sDriver implements Distribution {
         },
         direct,
       ),
+      // k3s looks for name servers once. muster's own file follows them later, but one of the user may not.
+      waitsForNetwork: !more.some((flag) => flag.startsWith('--resolv-conf=')),
       // With a tombstone, k3s would set its data aside and rejoin by itself. Only the newest plan may decide that.
       unlessExists: layout.tombstone,
     }
@@ -342,6 +357,7 @@ class K3sDriver implements Distribution {
         ])
       : [false, { ready: false, blocker: '' }, undefined, false]
     const { ready } = readiness
+    const isLearner = alive && !agent && members === undefined && (await this.#etcd.learner()) !== undefined
     const server = agent ? undefined : { k3s: apiAnswers, etcd: members !== undefined, api: ready }
     const hung = await this.#hangs.observe({ pid: state.pid, ready, server }, performance.now())
     if (ready || kubeletRuns) this.#unpacked.keep()
@@ -366,6 +382,7 @@ class K3sDriver implements Distribution {
       ),
       hasEtcdData,
       ...(etcdMember === undefined ? {} : { etcdMember }),
+      ...(isLearner && { isLearner }),
       ...(database === undefined ? {} : { database }),
       ...(hasEtcdData && (await exists(layout.staleNodes)) ? { hasStaleNodes: true } : {}),
       tombstone: await exists(layout.tombstone),

@@ -2,6 +2,7 @@ import { invariant } from '../model/invariant.ts'
 import { assignmentOf } from '../model/plan.ts'
 import type { K3sDecision, EtcdMemberList, Outcome } from './decision.ts'
 import { halt, isDirty, isSettledWorker, progress, unitAlive, wait } from './decision.ts'
+import { promotion } from './promotion.ts'
 import type { K3sRecord } from './record.ts'
 import { waitForOverlay } from './team.ts'
 import type { SeenInput, UnitChange } from './unit.ts'
@@ -49,7 +50,7 @@ function serve(input: SeenInput, record: K3sRecord): K3sDecision {
   const server = chooseServer(input, current, observation.hasEtcdData)
   if (server === '' && !observation.hasEtcdData) return waitForServers(current)
   const change = toRole(input, current, 'server', server)
-  const step = change.step ?? removeMember(input) ?? confirmRemoval(input, record)
+  const step = change.step ?? promotion(input, server) ?? removeMember(input) ?? confirmRemoval(input, record)
   const steps = step === undefined ? [] : [step]
   const say = listOf(input)
   if (observation.ready && running && change.outdated !== undefined) {

@@ -1,14 +1,14 @@
 import { invariant } from '../model/invariant.ts'
-import type { EtcdMember } from '../model/member.ts'
 import { assignmentOf } from '../model/plan.ts'
 import type { K3sDecision, K3sStatements } from './decision.ts'
 import { halt, areStartedVoters, progress, unitAlive, wait } from './decision.ts'
+import { promotion } from './promotion.ts'
 import type { K3sRecord } from './record.ts'
 import { awaitRestore, restoreEtcd } from './restore.ts'
 import type { SeenInput } from './unit.ts'
 import { noteMembership, teamAddresses, toRole } from './unit.ts'
 
-/** Decides from the grant until `active`: only the team acts, one server after another. */
+/** Decides from the grant until `active`: only the team acts. */
 export function bootstrapTeam(input: SeenInput): K3sDecision {
   const { record, observation } = input
   const grant = input.plan.header.grant
@@ -95,7 +95,7 @@ export function askWhetherMade(
   return wait(record, 'k3s-starting', message, { needWordFrom: missing })
 }
 
-/** The others join after the statement of the initialiser, one by one, each when those before it are voters. */
+/** The others start together after the statement of the initialiser. etcd admits one at a time, and k3s waits for that. */
 function join(input: SeenInput, record: K3sRecord, place: number): K3sDecision {
   const { observation, initialised } = input
   const [first = ''] = input.plan.header.grant?.team ?? []
@@ -116,48 +116,29 @@ function join(input: SeenInput, record: K3sRecord, place: number): K3sDecision {
   if (!observation.hasEtcdData && !unitAlive(observation)) {
     // An older disk does not remember that it joined: etcd does.
     const own = teamAddresses(input.plan)[place]
-    const listed = membersOf(input, first).find((member) => member.address === own && member.name !== '')
+    const members = input.lists.find(({ from }) => from === first)?.members ?? []
+    const listed = members.find((member) => member.address === own && member.name !== '')
     const memberId = record.memberId === '' ? listed?.id : record.memberId
     if (memberId !== undefined)
       return halt(record, 'EtcdDataLost', `etcd lists this node as ${memberId}, but its data is gone`)
-    const turn = waitForEarlierServers(input, record, place, first)
-    if (turn !== undefined) return turn
+    if (members.length === 0) return wait(record, 'k3s-starting', 'waiting for etcd on the first server')
   }
   if (!input.overlayUp && !unitAlive(observation)) return waitForOverlay(record)
   const { record: started, step } = toRole(input, record, 'server', first)
-  return conclude(input, started, step === undefined ? [] : [step])
+  const next = step ?? promotion(input, first)
+  return conclude(input, started, next === undefined ? [] : [next])
 }
 
-/** etcd's members as this server's record lists them. */
-function membersOf({ lists }: SeenInput, server: string): readonly EtcdMember[] {
-  return lists.find((list) => list.from === server)?.members ?? []
-}
-
-/** A server joins only when all earlier ones are voters and no other member is a learner (S6). */
-function waitForEarlierServers(
-  input: SeenInput,
-  record: K3sRecord,
-  place: number,
-  first: string,
-): K3sDecision | undefined {
-  const addresses = teamAddresses(input.plan)
-  const own = addresses[place]
-  const listed = membersOf(input, first)
-  const voters = listed.filter((member) => !member.learner && member.name !== '')
-  const missing = addresses
-    .slice(0, place)
-    .filter((address) => !voters.some((member) => member.address === address))
-  const strangers = listed.filter((member) => member.learner && member.address !== own)
-  if (missing.length === 0 && strangers.length === 0) return undefined
-  return wait(record, 'k3s-starting', 'waiting for the preceding servers to become voting members of etcd')
-}
-
-/** What a team member states: `initialised` once it is bound to the CA, and `ready` when etcd is exactly the team. */
+/**
+ * What a team member states: `initialised` once it is bound to the CA, and `ready` when etcd is exactly the team. One API
+ * is enough for the workers to start, so only the first server waits for its own.
+ */
 function conclude(input: SeenInput, record: K3sRecord, steps: K3sDecision['steps']): K3sDecision {
   const { observation } = input
   const addresses = teamAddresses(input.plan)
   const exact = areStartedVoters(observation.members, addresses)
-  const ready = exact && observation.ready && observation.apiAnswers && observation.hasStaleNodes !== true
+  const serves = observation.ready && observation.apiAnswers && observation.hasStaleNodes !== true
+  const ready = exact && (serves || input.plan.header.grant?.team[0] !== input.self)
   const after = ready && !record.ready ? { ...record, ready } : record
   const caHash = record.secrets?.caHash ?? ''
   const say: K3sStatements = {

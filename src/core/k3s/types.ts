@@ -118,6 +118,8 @@ export type K3sStep =
       readonly byPlan: boolean
       readonly sealAs?: DataOrigin
     }
+  /** Ask these servers, by address and one after another, to make the learner that runs here a voter. */
+  | { readonly kind: 'promote'; readonly servers: readonly string[] }
   /** Remove a member from etcd by its id. etcd may refuse. */
   | { readonly kind: 'remove-member'; readonly memberId: string }
   /**
@@ -240,6 +242,8 @@ export interface K3sObservation {
   readonly hasStaleNodes?: true
   /** Id of the etcd member that the data belongs to, if it can be read. */
   readonly etcdMember?: string
+  /** That member runs as a learner, and hears its leader. */
+  readonly isLearner?: true
   /** k3s has noted on the disk that etcd removed this member permanently. */
   readonly tombstone: boolean
   /** Hash of the CA found on disk; empty: none. */

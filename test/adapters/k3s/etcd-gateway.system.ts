@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { EtcdGateway } from '../../../src/adapters/k3s/etcd-gateway.ts'
-import { moveLeader } from '../../../src/adapters/k3s/etcd-leader.ts'
+import { callEtcd } from '../../../src/adapters/k3s/etcd-remote.ts'
 import { layoutUnder } from '../../../src/adapters/k3s/layout.ts'
 import type { Host } from '../../../simulations/k3s-contract/harness.ts'
 import {
@@ -89,6 +89,6 @@ it.skipIf(!can)(
 )
 
 it('a leader that does not answer keeps nobody waiting', async () => {
-  const nobody = { leaderUrl: 'https://127.99.99.99:2379', newLeader: 1n, ca: '', cert: '', key: '' }
-  await expect(moveLeader(nobody)).resolves.toBeUndefined()
+  const refusal = await callEtcd('127.99.99.99', 'Maintenance/MoveLeader', 1n, { ca: '', cert: '', key: '' })
+  expect(refusal).toContain('ECONNREFUSED')
 })

@@ -42,10 +42,16 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 describe('the unit', () => {
+  it('waits for the network only if it is told to', () => {
+    expect(unitText(unit, environmentPath)).not.toContain('network-online')
+    expect(unitText({ ...unit, waitsForNetwork: true }, environmentPath)).toContain(
+      'Wants=network-online.target\nAfter=network-online.target\n',
+    )
+  })
+
   it('is that of k3s’ own installer, and does not start over a tombstone', () => {
     const lines = unitText(unit, environmentPath).split('\n')
     for (const line of [
-      'Wants=network-online.target',
       'Type=notify',
       'KillMode=process',
       'Delegate=yes',

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { decideK3s } from '../../../src/core/k3s/decide.ts'
 import type { K3sDecision, K3sInput } from '../../../src/core/k3s/decision.ts'
-import type { K3sStep } from '../../../src/core/k3s/types.ts'
+import type { K3sObservation, K3sStep } from '../../../src/core/k3s/types.ts'
 import {
   addressOf,
   after,
@@ -207,18 +207,28 @@ describe('a joiner of the team', () => {
     expect(decideK3s({ ...base, secrets: { grant: 1, secrets } }).record?.secrets).toEqual(secrets)
   })
 
-  it('joins when all before it are voters and no learner is under way, one at a time', () => {
+  it('starts as soon as the first server lists etcd, whoever else joins', () => {
     const record = recordOf(granted, { secrets })
     const at = (members: K3sInput['lists']): K3sStep | undefined =>
       step(decideK3s({ ...base, record, lists: members }))
     expect(at([])).toBeUndefined()
-    expect(at(lists(member('n1')))).toBeUndefined()
-    expect(at(lists(member('n1'), member('n2', { learner: true })))).toBeUndefined()
-    expect(at(lists(member('n1'), member('n2'), member('n4', { learner: true })))).toBeUndefined()
-    const started = at(lists(member('n1'), member('n2')))
+    const started = at(lists(member('n1')))
+    expect(at(lists(member('n1'), member('n2', { learner: true })))).toEqual(started)
     expect(started).toMatchObject({ kind: 'start', role: 'server' })
     expect(JSON.stringify(started)).toContain(`https://${addressOf('n1')}:6443`)
     expect(JSON.stringify(started)).not.toContain('cluster-init')
+  })
+
+  it('asks for its promotion only while its learner runs, and is ready before its API is', () => {
+    const record = recordOf(granted, { secrets, role: 'server', server: 'n1' })
+    const joined = running({ ...base, record })
+    const at = (change: Partial<K3sObservation>): K3sDecision =>
+      decideK3s({ ...joined, observation: { ...joined.observation!, ready: false, ...change } })
+    expect(at({ members: undefined }).steps).toEqual([])
+    const learning = at({ members: undefined, isLearner: true })
+    expect(learning.steps).toEqual([{ kind: 'promote', servers: ['n1', 'n2'].map(addressOf) }])
+    expect(learning.say.ready).toBeUndefined()
+    expect(at({ apiAnswers: false }).say.ready?.members).toEqual(allVoters)
   })
 
   it('halts on a CA of another cluster on its disk', () => {

@@ -128,7 +128,7 @@ export class World {
     }
     const stated = decision.say.initialised
     if (stated !== undefined) this.statements.set(stated.grant, statementOf(stated.grant, stated.caHash))
-    if (decision.say.ready !== undefined) this.activate()
+    if (decision.say.ready !== undefined && node === this.grant.team[0]) this.activate()
     const [asked] = decision.needSecretsFrom
     if (asked !== undefined) machine.secrets = this.secretsOf(asked)
     const [step] = decision.steps
@@ -174,8 +174,9 @@ export class World {
         return
       case 'kill':
         throw new Error('nothing hangs here')
+      case 'promote':
       case 'confirm-removal':
-      // A removed member has its tombstone at once here.
+      // Here a new member is a voter, and a removed one has its tombstone, without delay.
     }
   }
 

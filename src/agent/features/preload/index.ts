@@ -1,0 +1,48 @@
+import { isDirty } from '../../../core/k3s/decision.ts'
+import type { K3sObservation, K3sStep } from '../../../core/k3s/types.ts'
+import type { Preloading } from '../../../core/ports.ts'
+import type { Feature, Uses } from '../../runtime/feature.ts'
+
+/** Uses the time before the first start of k3s to unpack it and import its images. */
+export function preloadFeature({
+  distribution,
+  glance,
+  logger,
+}: Uses<'distribution' | 'glance' | 'logger'>): Feature {
+  let preloading: Promise<Preloading | undefined> | undefined
+  let isOver = false
+
+  const finish = async (step: K3sStep): Promise<void> => {
+    isOver = true
+    const running = await preloading
+    preloading = undefined
+    const { serverArgs = {}, agentArgs = {} } = glance().chain.newest?.plan.body.spec.k3s ?? {}
+    const flags = Object.keys({ ...serverArgs, ...agentArgs })
+    // Others wait for a server's etcd, and k3s starts that before it imports.
+    const failure = await running?.finish({ waits: step.kind === 'start' && step.role === 'agent', flags })
+    if (failure !== undefined)
+      logger.info(
+        { reason: 'K3sStep' },
+        `k3s unpacks and imports at its start, since that failed before: ${failure}`,
+      )
+  }
+
+  return {
+    aroundK3s: (k3s) => ({
+      async observe() {
+        const observation = await k3s.observe()
+        if (!isOver && isBlank(observation)) preloading ??= distribution.preload?.()
+        return observation
+      },
+      async run(step) {
+        if (step.kind !== 'make-authority') await finish(step)
+        return k3s.run(step)
+      },
+    }),
+    stop: () => finish({ kind: 'stop' }),
+  }
+}
+
+function isBlank(observation: K3sObservation): boolean {
+  return observation.off === undefined && observation.unit === 'absent' && !isDirty(observation)
+}
