@@ -83,6 +83,8 @@ export interface PartRequest {
   readonly secretDigests?: Readonly<Record<string, string>>
   /** Goes back to the revision that last had this release and these values, if Helm still has it. */
   readonly isRollback: boolean
+  /** Gets a sentence whenever long work has advanced, and is awaited. */
+  readonly report?: ((message: string) => Promise<void>) | undefined
 }
 
 export type Change = AppChange

@@ -120,9 +120,10 @@ export class KubeApi {
     if (endpoint === undefined) return undefined
     const { address, ca, cert, key } = endpoint
     const { path, method = 'GET', body, patch = 'merge-patch+json' } = request
+    const changesNothing = method === 'GET' || /[?&]dryRun=All\b/.test(path)
     const answer = await askLocal({
       url: `${address}${path}`,
-      isPoll: method === 'GET' && address === this.supervisor,
+      isPoll: changesNothing && address === this.supervisor,
       method,
       timeoutMs: request.timeoutMs,
       accept: request.isMetadataOnly
@@ -135,7 +136,7 @@ export class KubeApi {
       ...(method === 'PATCH' ? { contentType: `application/${patch}` } : {}),
     })
     // A controller must see its own writes, and an outage that the poll of k3s has met.
-    if (method !== 'GET' || answer === undefined || answer.status === 401 || answer.status >= 500)
+    if (!changesNothing || answer === undefined || answer.status === 401 || answer.status >= 500)
       for (const each of watches.values()) each.forget()
     if (answer === undefined) return undefined
     const lines = (): readonly unknown[] => answer.body.split('\n').flatMap((line) => parseJson(line) ?? [])

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream'
 import { type Fields, type ObjectName, objectOf, type Rendered } from '../../../apps/objects.ts'
 import { refused } from '../../../apps/release.ts'
 import { fieldsOf, textOf } from '../../../core/model/json.ts'
@@ -8,19 +9,41 @@ import { listAll } from '../kube-objects.ts'
 /** A write may wait for webhooks, and a large CRD takes seconds. */
 export const writeMs = 60_000
 
-interface Resource {
-  readonly name: string
-  readonly kind: string
-  readonly namespaced: boolean
+/** Enough to keep a small server's cores busy. */
+const concurrency = 4
+
+interface Group {
+  readonly resources: readonly {
+    readonly name: string
+    readonly kind: string
+    readonly namespaced: boolean
+  }[]
 }
 
 /** The Kubernetes API of a server, with errors instead of status codes. */
 export class AdminApi {
   readonly #api: Pick<KubeApi, 'ask'>
+  /** Only in a survey. */
+  #groups: Map<string, Promise<Group | undefined>> | undefined
 
   /** @param timeoutMs of a request that names none; by default, that of a poll */
   constructor(api: Pick<KubeApi, 'ask'>, timeoutMs?: number) {
     this.#api = timeoutMs ? { ask: (as, request) => api.ask(as, { timeoutMs, ...request }) } : api
+  }
+
+  /**
+   * Asks about each object, several at a time, and in their order. The kinds that the cluster serves are read only once,
+   * so `ask` must change nothing.
+   */
+  async survey<Item, Answer>(
+    items: readonly Item[],
+    ask: (api: AdminApi, item: Item) => Promise<Answer>,
+  ): Promise<Answer[]> {
+    const api = new AdminApi(this.#api)
+    api.#groups = new Map()
+    // A stream has no room for an answer that is null.
+    const answers = Readable.from(items).map(async (item: Item) => [await ask(api, item)], { concurrency })
+    return (await answers.toArray()).flat() as Answer[]
   }
 
   /** Throws only if the API does not respond. */
@@ -76,7 +99,9 @@ export class AdminApi {
   /** Undefined if the cluster does not know its kind. @param own the namespace of an object that names none */
   async pathOf({ apiVersion, kind, name, namespace }: ObjectName, own: string): Promise<string | undefined> {
     const group = `/${apiVersion === 'v1' ? 'api' : 'apis'}/${apiVersion}`
-    const known = await this.find<{ resources: readonly Resource[] }>({ path: group })
+    const asked = this.#groups?.get(group) ?? this.find<Group>({ path: group })
+    this.#groups?.set(group, asked)
+    const known = await asked
     const resource = known?.resources.find((each) => each.kind === kind && !each.name.includes('/'))
     const place = resource?.namespaced ? `/namespaces/${encodeURIComponent(namespace || own)}` : ''
     return resource && `${group}${place}/${resource.name}/${encodeURIComponent(name)}`

@@ -107,9 +107,9 @@ export class HelmParts implements Helm {
     const claims = await this.#protect(name)
     await this.#giveBack(name, revision)
     if (revision === 0) return this.#uninstall(name, claims, true).then(() => [])
-    const trials: Trial[] = []
-    for (const object of await this.#planner.objectsOf(name, revision))
-      trials.push(await dryRun(api, object, { namespace: this.#namespace, part: name }))
+    const trials = await api.survey(await this.#planner.objectsOf(name, revision), (each, object) =>
+      dryRun(each, object, { namespace: this.#namespace, part: name }),
+    )
     // Unknown fields in a revision that had none are those of a removed API.
     const { isServerSide: wasStrict } = await this.#history.read(name, revision)
     const refusals = ['immutable', 'invalid', ...(wasStrict ? ['lenient'] : [])]
@@ -169,7 +169,7 @@ export class HelmParts implements Helm {
     }
   }
 
-  async #deploy({ part, values }: PartRequest, plan: Plan): Promise<void> {
+  async #deploy({ part, values, report }: PartRequest, plan: Plan): Promise<void> {
     const { api, helm } = this.#init
     const { objects, trials, isInstall } = plan
     // The check has not seen what an earlier part has made since.
@@ -194,6 +194,7 @@ export class HelmParts implements Helm {
     const waits = !part.skipsWait && (await canHelmWait(this.#init, trials))
     const isServerSide = !part.isClientSide && !trials.some(({ verdict }) => verdict === 'client-side')
     const how = { isInstall, waits, isServerSide, skipsHooks: part.skipsHooks === true }
+    await report?.(`Waiting for Helm to ${isInstall ? 'install' : 'upgrade'} ${part.name}.`)
     const timesOutAt = performance.now() + 1_000 * this.#init.release.timeoutSeconds
     await this.#patiently(part.name, trials, () => helm.deploy(part, values, chart, how)).catch(
       async (error: unknown) => {
@@ -367,11 +368,9 @@ export class HelmParts implements Helm {
     const { api, helm } = this.#init
     const entries = await this.#history.list(name)
     if (entries.length === 0) return
-    const kept: Rendered[] = []
-    for (const object of await this.#planner.objectsOf(name, entries.at(-1)!.revision)) {
-      const live = await api.get(object, this.#namespace)
-      if (live && isMarkedKept(live) && !isMarkedKept(object)) kept.push(object)
-    }
+    const objects = await this.#planner.objectsOf(name, entries.at(-1)!.revision)
+    const lives = await api.survey(objects, (each, object) => each.get(object, this.#namespace))
+    const kept = objects.filter((object, at) => lives[at] && isMarkedKept(lives[at]) && !isMarkedKept(object))
     await this.#forget(name, kept)
     // A chart's delete hooks may remove what stays.
     await this.#unlessOutage(helm.uninstall(name, isGoingBack || owners.length > 0))

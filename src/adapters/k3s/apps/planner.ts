@@ -61,6 +61,9 @@ export interface Crds {
   readonly left: readonly Rendered[]
 }
 
+/** Objects between two reports of progress. */
+const reportEvery = 250
+
 /** Renders a part with Helm, and asks the API about each object. The check, the diff and the change all use this. */
 export class Planner {
   readonly #init: PartsInit
@@ -112,6 +115,7 @@ export class Planner {
       await this.#try(
         objects.filter((each) => !isHook(each) || isRun(each)),
         part.name,
+        request.report,
       ),
       early,
       isPreceded,
@@ -225,12 +229,24 @@ export class Planner {
     return found
   }
 
-  async #try(objects: readonly Rendered[], part: string | undefined): Promise<Trial[]> {
+  async #try(
+    objects: readonly Rendered[],
+    part: string | undefined,
+    report?: PartRequest['report'],
+  ): Promise<Trial[]> {
     const { api, release, signal } = this.#init
     const trials: Trial[] = []
-    for (const object of objects) {
-      signal.throwIfAborted()
-      trials.push(await dryRun(api, object, { namespace: release.namespace, ...(part && { part }) }))
+    while (trials.length < objects.length) {
+      if (trials.length > 0)
+        await report?.(`Checked ${trials.length} of ${objects.length} objects of ${part}.`)
+      const batch = await api.survey(
+        objects.slice(trials.length, trials.length + reportEvery),
+        (each, object) => {
+          signal.throwIfAborted()
+          return dryRun(each, object, { namespace: release.namespace, ...(part && { part }) })
+        },
+      )
+      trials.push(...batch)
     }
     return trials
   }
@@ -242,13 +258,11 @@ export class Planner {
   ): Promise<readonly { readonly action: 'keep' | 'prune'; readonly object: Rendered }[]> {
     const { api, release } = this.#init
     const loose = new Set(without(objects, [...preciousIn(siblings), ...owners], release.namespace))
-    const found = []
-    for (const object of objects) {
-      const live = await api.get(object, release.namespace)
-      if (live !== undefined)
-        found.push({ action: loose.has(object) && !isMarkedKept(live) ? 'prune' : 'keep', object } as const)
-    }
-    return found
+    const lives = await api.survey(objects, (each, object) => each.get(object, release.namespace))
+    return objects.flatMap((object, at) => {
+      const live = lives[at]
+      return live ? { action: loose.has(object) && !isMarkedKept(live) ? 'prune' : 'keep', object } : []
+    })
   }
 
   async #revisionWith(request: PartRequest): Promise<number | undefined> {

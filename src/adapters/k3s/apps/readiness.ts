@@ -54,8 +54,9 @@ export async function untilReady(
     const unready = (await workloads.health(namespace, [part])).unready.filter(
       (each) => !each.startsWith('Service '),
     )
-    for (const object of others) {
-      const live = await api.get(object, namespace)
+    const lives = await api.survey(others, (each, object) => each.get(object, namespace))
+    for (const [at, object] of others.entries()) {
+      const live = lives[at]
       if (live?.kind === 'Job' && conditionOf(live, 'Failed') === 'True')
         throw refused(`${titleOf(live)} has failed`)
       if (isUnready(live)) unready.push(titleOf(object))

@@ -109,7 +109,9 @@ export class Applier implements Controller {
       throw refused('the operator key that signed it was removed')
     if (step === 'backing-up') return true
     if (wanted !== null && step === 'checking') {
-      effort.parts = await check(this.#init, record, wanted, this.#init.signal)
+      effort.parts = await check(this.#init, record, wanted, this.#init.signal, (message) =>
+        progress.save({ message }),
+      )
       const namespaces = [...new Set([record.namespace, ...record.namespaces, ...namespacesOf(effort.parts)])]
       await progress.save({ step: 'spreading', message: '', namespaces })
     }

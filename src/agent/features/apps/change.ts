@@ -170,7 +170,10 @@ export class Change {
         message: `Waiting for Helm to ${revision === 0 ? 'install' : 'upgrade'} ${name}.`,
       })
       if (release.adopts) await workloads.disown(namespace, objects)
-      const upgrading = helm.apply(await requestOf(part, this.#record, wanted))
+      const upgrading = helm.apply({
+        ...(await requestOf(part, this.#record, wanted)),
+        report: (message) => this.#save({ message }),
+      })
       // After a power cut, pods that are not ready may just be starting.
       await this.#note(
         await (before && this.#record.tries === 1 ? this.#unsticking(name, upgrading) : upgrading),

@@ -88,6 +88,7 @@ export async function check(
   record: AppRecord,
   wanted: Deployment,
   signal: AbortSignal,
+  report?: PartRequest['report'],
 ): Promise<readonly CheckedPart[]> {
   const release = await init.library.index(wanted.release)
   const foreign =
@@ -110,7 +111,7 @@ export async function check(
     const isForeign = !record.installed.includes(part.name) && (await helm.state(part.name)).exists
     if (isForeign && !release.adopts)
       throw notAdopted([{ kind: 'the Helm release', name: `${release.namespace}/${part.name}` }])
-    const plan = await helm.plan(await requestOf(part, record, wanted), isPreceded)
+    const plan = await helm.plan({ ...(await requestOf(part, record, wanted)), report }, isPreceded)
     parts.push({ ...plan, part, isTakenOver: isForeign || plan.foreign.some((each) => !holdsData(each)) })
     isPreceded ||= plan.changes.length > 0
   }
