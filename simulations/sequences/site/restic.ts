@@ -37,6 +37,8 @@ async function open(
 
 /** A slow restic for volumes of one file, with the real one's layout. */
 export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
+  const flushed = new Map<string, string>()
+  const rowsIn = (directory: string): string => readFileSync(join(directory, 'rows'), 'utf8')
   const nothing = async (): Promise<void> => undefined
   const step = async (): Promise<void> => {
     shop.onStep()
@@ -83,7 +85,8 @@ export function toolsOf(machine: Machine, shop: Shop): VolumeTools {
         : [],
     remove: async (path) => rmSync(path, { recursive: true, force: true }),
     markChanged: async () => true,
-    flush: async () => true,
+    flush: async (directory) => Boolean(flushed.set(directory, rowsIn(directory))),
+    hasChanged: async (directory) => flushed.get(directory) !== rowsIn(directory),
     canClone: async () => false,
     clone: async () => false,
     sizeOf: async () => 1,

@@ -78,7 +78,7 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
         const { snapshot_id: start = '-', total_bytes_processed: bytes = 0 } = summaries[index] ?? {}
         const id = (await namesIn(join(repository.path, 'snapshots'))).find((name) => name.startsWith(start))
         if (id === undefined) throw new Error('restic has saved no snapshot')
-        return { id, bytes }
+        return { id, bytes, ...(result.exitCode !== 0 && { isPartial: true }) }
       }),
     )
   }
@@ -129,6 +129,13 @@ export class Restic implements Omit<VolumeTools, 'users' | 'exec'> {
   /** Setting the access time also sets the ctime, which restic compares. */
   markChanged(directory: string, second: number): Promise<boolean> {
     return this.#onWritten(directory, second, ['touch', '-ach'])
+  }
+
+  /** Each change sets a ctime: that of the directory, if a name comes or goes. */
+  async hasChanged(directory: string, second: number): Promise<boolean> {
+    const first = ['find', directory, '-newerct', `@${second}`, '-print', '-quit']
+    const { exitCode, stdout } = await this.#init.run(first, { timeoutMs })
+    return exitCode !== 0 || stdout !== ''
   }
 
   flush(directory: string, second: number): Promise<boolean> {

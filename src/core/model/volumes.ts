@@ -145,6 +145,13 @@ export interface SnapshotJob {
   readonly mustRest?: boolean
 }
 
+export interface SavedSnapshot {
+  readonly id: string
+  readonly bytes: number
+  /** A draft that may lack files which could not be read. */
+  readonly isPartial?: boolean
+}
+
 /** A pod on this node that has volumes mounted. */
 export interface VolumeUser {
   readonly uid: string
@@ -166,7 +173,7 @@ export interface VolumeTools {
       readonly isDraft?: boolean
       readonly signal: AbortSignal
     },
-  ): Promise<readonly { readonly id: string; readonly bytes: number }[] | 'too-slow' | 'changed'>
+  ): Promise<readonly SavedSnapshot[] | 'too-slow' | 'changed'>
   /** Whether the file system of this directory, which is created, can make reflink copies. */
   canClone(parent: string): Promise<boolean>
   /** Makes a reflink copy of each job's directory while the pods are frozen. Returns whether all are of one moment. */
@@ -187,6 +194,8 @@ export interface VolumeTools {
   check(repository: OpenRepository, signal: AbortSignal): Promise<string | undefined>
   /** Has the next snapshot read every file that has changed since this second. Returns whether that worked. */
   markChanged(directory: string, since: number): Promise<boolean>
+  /** Whether any file or directory in it may have changed since this second. */
+  hasChanged(directory: string, since: number): Promise<boolean>
   /** Writes those files to the disk, so that the next write through mmap changes their times. Returns whether that worked. */
   flush(directory: string, since: number): Promise<boolean>
   /** Keeps the listings of all snapshots on this disk, so that later backups read no absent pack. */

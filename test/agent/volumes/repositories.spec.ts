@@ -30,7 +30,12 @@ import type { Copy } from '../../../src/agent/features/volumes/protection/survey
 import { Taker } from '../../../src/agent/features/volumes/protection/taker.ts'
 import { keepUp } from '../../../src/agent/features/volumes/protection/upkeep.ts'
 import { Locks } from '../../../src/agent/features/volumes/work.ts'
-import type { OffsiteTarget, OpenRepository, VolumeTools } from '../../../src/core/model/volumes.ts'
+import type {
+  OffsiteTarget,
+  OpenRepository,
+  SavedSnapshot,
+  VolumeTools,
+} from '../../../src/core/model/volumes.ts'
 import { JsonCache } from '../../../src/system/json-cache.ts'
 import { sha256 } from '../../../src/system/sha256.ts'
 import { realTime } from '../../../src/system/time.ts'
@@ -70,6 +75,7 @@ async function newMachine(volume = volumeOn(self, 1)) {
   const tools = {
     snapshot: vi.fn<VolumeTools['snapshot']>(snapshot),
     flush: vi.fn<VolumeTools['flush']>(async () => true),
+    hasChanged: vi.fn<VolumeTools['hasChanged']>(async () => true),
     canClone: vi.fn<VolumeTools['canClone']>(async () => false),
     clone: vi.fn<VolumeTools['clone']>(async ([job]) => {
       write(join(job!.clone, 'rows'))
@@ -369,6 +375,47 @@ it('does not freeze a volume that is too slow, and builds on its draft', async (
     'running changes',
     'frozen changes',
   ])
+})
+
+it('freezes nothing if a whole draft is still what the volume holds, however long it took', async () => {
+  const { world, take, tools, current } = await newMachine()
+  tools.hasChanged.mockResolvedValue(false)
+  world.passMs = 11_000
+  await take()
+  expect(world.passes).toEqual(['running all'])
+  expect(current()?.catalog?.snapshots).toMatchObject([{ kind: 'scheduled' }])
+
+  world.passMs = 1_000
+  const whole = tools.snapshot.getMockImplementation()!
+  tools.snapshot.mockImplementationOnce(async (...given) =>
+    ((await whole(...given)) as SavedSnapshot[]).map((one) => ({ ...one, isPartial: true })),
+  )
+  await take()
+  expect(world.passes.at(-1), 'the draft lacks a file').toBe('frozen changes')
+
+  tools.hasChanged.mockResolvedValueOnce(false).mockResolvedValue(true)
+  await take()
+  expect(world.passes.slice(-2), 'a hook has written').toEqual(['running changes', 'frozen changes'])
+})
+
+it.each([
+  'echo more >>a/file',
+  'touch -r a/file time; echo next >a/file; touch -r time a/file; rm time',
+  'chmod 600 a/file',
+  'mv a/file a/other',
+  'rm a/file',
+  'ln -s file a/link',
+  'mkdir a/empty',
+])('sees that a volume has changed: %s', async (change) => {
+  const root = newRoot()
+  write(join(root, 'a/file'), 'rows\n')
+  const restic = new Restic({ run: runProgram, scratch: root, hasSystemd: false })
+  await realTime.sleep(30)
+  const since = Date.now() / 1_000
+  await realTime.sleep(30)
+  expect(await restic.hasChanged(join(root, 'a'), since)).toBe(false)
+  await runProgram(['sh', '-c', `cd "$0"; ${change}`, root])
+  expect(await restic.hasChanged(join(root, 'a'), since)).toBe(true)
 })
 
 it('trusts no time of a file in a move that mmap may have left unchanged', async () => {

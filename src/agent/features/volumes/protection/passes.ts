@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import { policyOf } from '../../../../core/backups/volume-policy.ts'
-import type { LocalVolume, SnapshotJob, VolumeUser } from '../../../../core/model/volumes.ts'
+import type { LocalVolume, SavedSnapshot, SnapshotJob, VolumeUser } from '../../../../core/model/volumes.ts'
 import { failure } from '../work.ts'
 import { pathAt } from './directories.ts'
 import type { Hooks } from './hooks.ts'
@@ -12,6 +12,8 @@ const draftsMax = 3
 const attemptsMax = 3
 /** A shorter pause is not worth reading the whole volume from a reflink copy. */
 const cloneAboveMs = 2_000
+/** A volume that takes longer to list would also take over a second to read in a pause. */
+const manyFilesMs = 100
 /** Linux writes a dirty page back after about 30 s. */
 export const writebackSeconds = 120
 
@@ -22,14 +24,15 @@ interface Pass {
   /** Why there is only a draft, on which the next attempt builds. */
   readonly error?: Error
   readonly takenAt: number
-  readonly snapshots: readonly { readonly id: string; readonly bytes: number }[]
+  readonly snapshots: readonly SavedSnapshot[]
 }
 
 type PassParts = Parts & { readonly hooks: Hooks }
 
 /**
  * Drafts read while the pods run. The last pass, while they are frozen, reads only the files that changed since. If those
- * are large, the pods are frozen only for a reflink copy, where the file system has that.
+ * are large, the pods are frozen only for a reflink copy, where the file system has that. A volume in which nothing has
+ * changed since its draft began is not read again, and if that holds for all, nothing is frozen.
  */
 export class Passes {
   readonly #parts: PassParts
@@ -40,7 +43,9 @@ export class Passes {
   readonly #seconds: number
   readonly #claims: string
   /** A file that was written since the second `dirtySince` may have changed again without a trace. */
-  #draft: (Pass & { readonly dirtySince: number }) | undefined
+  #draft: (Pass & { readonly dirtySince: number; readonly clockMs: number }) | undefined
+  /** A volume that had seemed idle was written to. */
+  #isRestless = false
 
   constructor(
     parts: PassParts,
@@ -79,9 +84,9 @@ export class Passes {
   }
 
   async #attempt(purpose: Purpose, needsDraft: boolean): Promise<Pass | 'too-slow' | 'changed'> {
-    const { tools } = this.#parts
     for (let round = 0; needsDraft && round < draftsMax; round++) {
       const tookMs = await this.#takeDraft()
+      if ((await this.#idleDrafts()).every(Boolean)) return this.#readBusy()
       const isCloned = tookMs > cloneAboveMs && (await this.#canClone())
       // The first draft reads the changes of an hour. The second shows what a pause would take.
       const cloned = isCloned && round === 1 ? await this.#readClones() : undefined
@@ -90,25 +95,69 @@ export class Passes {
     }
     // A frozen pass may be faster, so one that was asked for is tried.
     if (needsDraft && purpose === 'scheduled') return 'too-slow'
-    const jobs = this.#resting(await this.#nextJobs())
-    const { takenAt, result } = await this.#inPause((pause) =>
-      tools.snapshot(jobs, { signal: this.#signal, ...(pause.users.length > 0 && { pause }) }),
-    )
-    return typeof result === 'string' ? result : { takenAt, snapshots: result }
+    return this.#readBusy()
+  }
+
+  /** Freezes the pods for the volumes whose drafts are outdated. The others must still be idle afterwards. */
+  async #readBusy(): Promise<Pass | 'too-slow' | 'changed'> {
+    const { tools } = this.#parts
+    const next = this.#resting(await this.#nextJobs())
+    return this.#withHooks(async () => {
+      const drafts = await this.#idleDrafts()
+      const jobs = next.filter((_, at) => drafts[at] === undefined)
+      if (jobs.length === 0) return { takenAt: this.#second(), snapshots: drafts.flatMap((one) => one ?? []) }
+      const { takenAt, result } = await this.#inPause((pause) =>
+        tools.snapshot(jobs, { signal: this.#signal, ...(pause.users.length > 0 && { pause }) }),
+      )
+      if (typeof result === 'string') return result
+      const after = drafts.some(Boolean) ? await this.#idleDrafts() : []
+      this.#isRestless ||= drafts.some((draft, at) => draft !== undefined && after[at] === undefined)
+      if (drafts.some(Boolean) && this.#isRestless) return 'changed'
+      return { takenAt, snapshots: next.map((job, at) => drafts[at] ?? result[jobs.indexOf(job)]!) }
+    })
+  }
+
+  /** For each volume its draft, if that is what the volume holds now. */
+  async #idleDrafts(): Promise<readonly (SavedSnapshot | undefined)[]> {
+    const draft = this.#draft
+    const drafts: (SavedSnapshot | undefined)[] = []
+    for (const [at, { directory }] of this.#jobs.entries()) {
+      const isTrusted =
+        draft !== undefined &&
+        !this.#isRestless &&
+        draft.snapshots[at]!.isPartial !== true &&
+        !policyOf(this.#volumes[at]!.annotations).rereads
+      const isIdle = isTrusted && !(await this.#parts.tools.hasChanged(directory, draft.dirtySince))
+      // After the clock was set back, a write has an earlier time.
+      drafts.push(isIdle && this.#clockMs() > draft.clockMs - 500 ? draft.snapshots[at] : undefined)
+    }
+    return drafts
   }
 
   /** Returns for how many milliseconds it has read. */
   async #takeDraft(): Promise<number> {
-    const { tools, time } = this.#parts
+    const { time } = this.#parts
     const jobs = await this.#nextJobs()
-    // The times of files lag behind the clock.
+    const [flushedAt, clockMs] = [time.now(), this.#clockMs()]
+    let dirtySince = await this.#flush()
+    if (time.now() - flushedAt > manyFilesMs) {
+      // So that the marks of `markChanged` do not count as changes.
+      await time.sleep(2_000)
+      dirtySince = await this.#flush()
+    }
+    const startedAt = time.now()
+    this.#draft = { ...(await this.#readLoosely(jobs)), dirtySince, clockMs }
+    return time.now() - startedAt
+  }
+
+  /** Returns the second from which on every write shows in the times of files. Those lag behind the clock. */
+  async #flush(): Promise<number> {
     const second = this.#second() - 1
     let dirtySince = second
-    for (const { directory } of jobs)
-      if (!(await tools.flush(directory, second - writebackSeconds))) dirtySince = second - writebackSeconds
-    const startedAt = time.now()
-    this.#draft = { ...(await this.#readLoosely(jobs)), dirtySince }
-    return time.now() - startedAt
+    for (const { directory } of this.#jobs)
+      if (!(await this.#parts.tools.flush(directory, second - writebackSeconds)))
+        dirtySince = second - writebackSeconds
+    return dirtySince
   }
 
   async #readLoosely(jobs: readonly SnapshotJob[]): Promise<Pass> {
@@ -138,8 +187,8 @@ export class Passes {
         // A reflink copy waits for dirty pages.
         await tools.flush(directory, this.#second() - writebackSeconds)
       }
-      const { takenAt, result } = await this.#inPause((pause) =>
-        tools.clone(jobs, { pause, signal: this.#signal }),
+      const { takenAt, result } = await this.#withHooks(() =>
+        this.#inPause((pause) => tools.clone(jobs, { pause, signal: this.#signal })),
       )
       if (result !== true) return undefined
       const copies = jobs.map(({ repository, clone }) => ({
@@ -153,24 +202,26 @@ export class Passes {
     }
   }
 
+  async #withHooks<T>(task: () => Promise<T>): Promise<T> {
+    return this.#parts.hooks.around(this.#volumes, await this.#usersOf(this.#volumes), task)
+  }
+
   async #inPause<T>(
     task: (pause: { users: readonly VolumeUser[]; seconds: number }) => Promise<T>,
   ): Promise<{ takenAt: number; result: T | 'changed' }> {
-    const { hooks, time, logger } = this.#parts
-    return hooks.around(this.#volumes, await this.#usersOf(this.#volumes), async () => {
-      const users = await this.#usersOf(this.#paused)
-      const [startedAt, takenAt] = [time.now(), this.#second()]
-      const result = await task({ users, seconds: this.#seconds })
-      if (users.length > 0)
-        logger.info(
-          { reason: 'VolumePaused' },
-          `paused the pods of ${this.#claims} for ${time.now() - startedAt} ms`,
-        )
-      const hasNewPod = (await this.#usersOf(this.#paused)).some(
-        ({ uid }) => !users.some((user) => user.uid === uid),
+    const { time, logger } = this.#parts
+    const users = await this.#usersOf(this.#paused)
+    const [startedAt, takenAt] = [time.now(), this.#second()]
+    const result = await task({ users, seconds: this.#seconds })
+    if (users.length > 0)
+      logger.info(
+        { reason: 'VolumePaused' },
+        `paused the pods of ${this.#claims} for ${time.now() - startedAt} ms`,
       )
-      return { takenAt, result: hasNewPod ? 'changed' : result }
-    })
+    const hasNewPod = (await this.#usersOf(this.#paused)).some(
+      ({ uid }) => !users.some((user) => user.uid === uid),
+    )
+    return { takenAt, result: hasNewPod ? 'changed' : result }
   }
 
   async #nextJobs(): Promise<readonly SnapshotJob[]> {
@@ -199,6 +250,11 @@ export class Passes {
     return (await this.#parts.tools.users()).filter((user) =>
       some.some(({ name }) => user.volumes.includes(name)),
     )
+  }
+
+  /** Changes only when the wall clock is set. */
+  #clockMs(): number {
+    return this.#parts.time.wallMs() - this.#parts.time.now()
   }
 
   #second(): number {
