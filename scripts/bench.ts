@@ -12,9 +12,11 @@ import { measureAppApply, measureAppTransfer } from './bench/app-release.ts'
 import { measureApplication } from './bench/application.ts'
 import { measureBucket } from './bench/bucket.ts'
 import { measureFormation } from './bench/cluster.ts'
+import { measureAppObjects, measureCommands, measurePause } from './bench/everyday.ts'
 import type { Figure } from './bench/figures.ts'
 import { formatFigures, overRuns } from './bench/figures.ts'
 import { measureFleet } from './bench/fleet.ts'
+import { measureFormations } from './bench/formations.ts'
 import { measureImage } from './bench/image.ts'
 import { measureIso } from './bench/iso.ts'
 import { measureLargeSite } from './bench/large-site.ts'
@@ -23,6 +25,7 @@ import { measureChunks } from './bench/chunks.ts'
 import { measureRelease } from './bench/release.ts'
 import { measureRest, measureScale } from './bench/rest.ts'
 import { measureRestarts } from './bench/restarts.ts'
+import { measureGossip, measureSimulator } from './bench/simulated.ts'
 import { measureAgentStart, measureCommand } from './bench/start.ts'
 import { measureReflinks } from './bench/reflinks.ts'
 import { measureUplink } from './bench/uplink.ts'
@@ -76,6 +79,12 @@ const measurements: Readonly<Record<string, () => Promise<readonly Figure[]> | r
     measureCommand(bundle, '`muster version`', 4 * runs),
   ],
   formation: () => measureFormation(runs, bundle, k3s),
+  formations: () => measureFormations(Math.max(2, runs), bundle, k3s),
+  commands: () => measureCommands(runs, k3s),
+  'app-objects': () => measureAppObjects(runs, k3s),
+  pause: () => measurePause(runs, k3s),
+  gossip: () => measureGossip(300),
+  simulator: () => measureSimulator(1_000),
   large: () => measureLargeSite(bundle, nodes, seconds),
   // The flag adds a newer wireguard-go.
   overlay: () => measureOverlay(runs, ['wireguard-go', ...flags['wireguard-go']]),

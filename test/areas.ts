@@ -115,6 +115,7 @@ export const areas: Readonly<Record<string, Area>> = {
       'src/adapters/k3s/*',
       'src/adapters/{service,systemd}/**',
       'src/agent/local-k3s.ts',
+      feature('preload'),
       'simulations/k3s-contract/**',
     ],
     parts: ['lab-main-job', 'lab-losses', 'lab-disasters', 'sim-k3s'],

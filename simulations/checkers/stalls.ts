@@ -1,3 +1,4 @@
+import { membersById } from '../../src/core/model/member.ts'
 import type { NodeId } from '../../src/core/model/ids.ts'
 import type { MemberRecord } from '../../src/core/model/member.ts'
 import type { CertifiedPlan, ClusterPlan } from '../../src/core/model/plan.ts'
@@ -118,6 +119,5 @@ function wordOf({ phase, note }: MemberRecord): string {
 
 /** The record of the initialiser of this plan, as this machine has it. */
 function recordOf(core: Machine['core'], { header }: ClusterPlan): MemberRecord | undefined {
-  const members = core?.glance().membership.members ?? []
-  return members.find(({ record }) => record.nodeId === header.grant?.team[0])?.record
+  return core && membersById(core.glance().membership).get(header.grant?.team[0] ?? '')?.record
 }

@@ -60,6 +60,8 @@ export interface SimulateOptions {
   readonly record?: boolean
   /** What runs on the machines; the production core by default. */
   readonly core?: CoreFactory
+  /** Watch the run besides the checkers. */
+  readonly watchers?: readonly Watcher[]
   /** Called with the world each time this much virtual time has passed, up to the horizon. */
   readonly look?: { readonly everyMs: number; readonly at: (world: World) => void }
 }
@@ -122,6 +124,7 @@ export function simulate(plan: Plan, options: SimulateOptions = {}): SimulatedRu
       },
     },
     ...(recorder === undefined ? [] : [recorder]),
+    ...(options.watchers ?? []),
   ]
   const world = new World(plan, watchers, options.core)
   made.world = world

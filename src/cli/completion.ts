@@ -4,7 +4,7 @@ import { type Command, hostFlag } from './command.ts'
 // Completion scripts, generated from the table of commands. Only for names of nodes and hosts do they ask muster.
 
 /** For a placeholder in the table of commands: the command whose first column has the names. */
-const listings: Readonly<Record<string, string>> = { NODE: 'get nodes', HOST: 'lab status' }
+const listings: Readonly<Record<string, string>> = { NODE: 'node-names', HOST: 'lab status' }
 
 /** What can be completed at one place of the command line. */
 interface Place {

@@ -1,7 +1,7 @@
 import { isOwnCluster, networkOfFolder, rememberCluster, requireOwnToken } from '../client/folder/cluster.ts'
 import { KeptKeys } from '../client/folder/kept-keys.ts'
 import type { SiteFolder } from '../client/folder/site-folder.ts'
-import { syncFolder, type SyncUser } from '../client/folder/sync.ts'
+import { stampOf, syncFolder, type SyncUser } from '../client/folder/sync.ts'
 import { type ExitCode, hasCode, messageOf, MusterError } from '../errors/index.ts'
 import { clientOf, closeClientOf } from './agent-access.ts'
 import type { Invocation } from './command.ts'
@@ -29,6 +29,7 @@ export async function runInSite(typed: Invocation, site: SiteFolder, run: Run): 
     return run(typed)
   }
   const invocation = inSite(typed, site)
+  const stamp = stampOf(site)
   try {
     const stranger = namesAgent && typed.hosts === undefined ? await strangerOf(invocation, site) : undefined
     if (stranger !== undefined) {
@@ -47,7 +48,7 @@ export async function runInSite(typed: Invocation, site: SiteFolder, run: Run): 
       if (isAboutAgent && site.existing('pending') !== undefined) await updateSite(invocation, site)
     }
   } finally {
-    if (isOpen) await saveSite(typed, site)
+    if (isOpen && stampOf(site) !== stamp) await saveSite(typed, site)
   }
 }
 

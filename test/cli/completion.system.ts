@@ -63,7 +63,7 @@ COMP_WORDS=(muster --host admin @ 192.0.2.7 : 22 get no); COMP_CWORD=8; _muster;
   const directory = mkdtempSync(join(tmpdir(), 'muster-completion-'))
   const members = 'NAME    STATE\nedge-3  alive\nedge-12 alive\nh1*     alive'
   const program = `#!/bin/sh
-case "$*" in 'get nodes') echo '${members}' ;; 'lab status') printf 'HOST AGENT\\nh1   running\\nh2   off\\n' ;; esac`
+case "$*" in node-names) echo '${members}' ;; 'lab status') printf 'HOST AGENT\\nh1   running\\nh2   off\\n' ;; esac`
   writeFileSync(join(directory, 'muster'), program, { mode: 0o755 })
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` }
   afterAll(() => rmSync(directory, { recursive: true }))

@@ -26,8 +26,22 @@ describe('one cluster', () => {
     witness = new Witness(lab)
     if (isExhaustive) await formOnLossyLinks(lab)
     etcd = await form(lab)
+    const logs = lab.hosts.map(({ name }) => lab.log(name)).join('\n')
+    expect(logs).toContain('asking etcd to make this server a voting member')
+    if (!isExhaustive) expect(logs).not.toContain('"promote: ')
     await nodesReady(lab, await statuses(lab))
   })
+
+  scenario(
+    'the workers had imported their images, and k3s has pinned them',
+    async (lab) => {
+      for (const host of hostsOf(await statuses(lab), 'worker')) {
+        const { stdout } = await lab.exec(host, ['k3s', 'ctr', 'images', 'list'])
+        expect(stdout).toMatch(/pause:.*io\.cri-containerd\.pinned=pinned,io\.muster\.archive=/)
+      }
+    },
+    { real },
+  )
 
   if (isExhaustive)
     scenario('cut links are named, and change nothing', async (lab) => {

@@ -249,7 +249,7 @@ class K3sDriver implements Distribution {
     const version = (await this.version()) ?? ''
     // Under SELinux, files get their labels from the program that writes them.
     const isLabelled = await exists(join(this.#init.root, '/sys/fs/selinux/enforce'))
-    const hasRun = await exists(join(this.#layout.agent, 'etc'))
+    const hasRun = await exists(join(this.#layout.agent, 'containerd/containerd.log'))
     if (!version.includes('+k3s') || isLabelled || hasRun) return undefined
     const { Preload } = await import('./preload.ts')
     const { binary } = this.#init

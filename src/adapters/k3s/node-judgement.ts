@@ -7,6 +7,7 @@ interface NodeCondition {
   readonly status?: string
   readonly reason?: string
   readonly message?: string
+  readonly lastHeartbeatTime?: string
 }
 interface LeaseObject {
   readonly spec?: { readonly renewTime?: string }
@@ -53,7 +54,9 @@ export function judgeNode({ node, lease, now, hasFlannel }: KubeNodeView): NodeJ
   if (node === undefined) return { ...notReady('its Node is not registered'), isAbsent: true }
   const ready = (node as NodeObject).status?.conditions?.find(({ type }) => type === 'Ready')
   // When a kubelet stops, its Node keeps the last reported status until a controller notices.
-  const renewedAt = Date.parse((lease as LeaseObject | undefined)?.spec?.renewTime ?? '')
+  // A kubelet that has just registered may create its lease only 10 s later.
+  const renewed = lease === undefined ? ready?.lastHeartbeatTime : (lease as LeaseObject).spec?.renewTime
+  const renewedAt = Date.parse(renewed ?? '')
   if (ready === undefined || Number.isNaN(renewedAt)) return notReady('its kubelet has not reported yet')
   if (now.getTime() - renewedAt > silentMsMax) return notReady('its kubelet has stopped reporting')
   const { status, reason = '', message = '' } = ready

@@ -1,3 +1,6 @@
+import { clientOf } from '../agent-access.ts'
+import { isForSite } from '../site-access.ts'
+import { siteOf } from '../site-defaults.ts'
 import { apiVersion } from '../../api/resources.ts'
 import { protocolVersion, version } from '../../version.ts'
 import { type Command, outputFlag } from '../command.ts'
@@ -34,6 +37,27 @@ export const aboutCommands: readonly Command[] = [
       const { completionScript } = await import('../completion.ts')
       const shell = words[0] === 'zsh' || words[0] === 'fish' ? words[0] : 'bash'
       terminal.stdout.write(completionScript(shell, commands))
+    },
+  },
+  {
+    path: ['node-names'],
+    hidden: true,
+    summary: 'List the names of the nodes for completion',
+    description:
+      'In a site folder, these are the names that the last command has seen, so the site is not asked.',
+    examples: ['muster node-names'],
+    run: async (invocation) => {
+      const { terminal, signal } = invocation
+      const host = terminal.environment['MUSTER_HOST']
+      const asked = { ...invocation, ...(host && { host }) }
+      const site = siteOf(terminal)
+      const nodes =
+        site && isForSite({ ...asked, site })
+          ? site.nodes()
+          : (await (await clientOf(asked)).nodes({ signal })).items
+      // The shell expands what it is offered.
+      const names = nodes.map(({ name }) => name).filter((name) => /^[\w.-]+$/.test(name))
+      terminal.stdout.write(['NAME', ...names, ''].join('\n'))
     },
   },
 ]

@@ -1,3 +1,6 @@
+import { readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { orElse } from '../../core/model/or-else.ts'
 import { messageOf } from '../../errors/index.ts'
 import { mergeAppSecrets } from './apps.ts'
 import { commitsAfter, exclude } from './git.ts'
@@ -48,6 +51,20 @@ export function syncFolder(site: SiteFolder, user: SyncUser): Promise<void> {
       await noteCommits(site, commits)
     })
   })
+}
+
+/** Changes with every file that a synchronisation reads. */
+export function stampOf({ directory }: SiteFolder): string {
+  const below = (name: string): readonly string[] =>
+    orElse(() => readdirSync(join(directory, name), { recursive: name !== '' }), []).map((each) =>
+      join(name, String(each)),
+    )
+  const names = ['', layout.secrets, layout.apps].flatMap(below)
+  const stamps = names.map((name) => {
+    const file = orElse(() => statSync(join(directory, name)), undefined)
+    return file?.isFile() ? `${name} ${file.ino} ${file.size} ${file.ctimeMs}` : name
+  })
+  return stamps.join('\n')
 }
 
 function warnOfCopy({ print, kept }: SyncUser, error: unknown): void {

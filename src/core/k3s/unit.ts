@@ -84,6 +84,9 @@ export function chooseServer(input: K3sInput, record: K3sRecord, settled: boolea
   const rank = input.plan.body.assignments.findIndex((assignment) => assignment.nodeId === input.self)
   const best = serving.length > 0 ? serving : alive
   const previous = others.indexOf(record.server)
+  // When a cluster becomes active, no record shows a ready server yet, and only the first is known to have an API.
+  const [first = ''] = input.plan.header.grant?.team ?? []
+  if (previous < 0 && serving.length === 0 && alive.includes(first)) return first
   if (previous < 0) return best[Math.max(rank, 0) % Math.max(best.length, 1)] ?? ''
   // In a round, even if the previous one is silent now: else two unstable servers alternate, and a third is never tried.
   const round = [...others.slice(previous + 1), ...others.slice(0, previous + 1)]

@@ -4,7 +4,7 @@ import { TokenBuckets } from '../model/token-bucket.ts'
 
 /**
  * Cost units that a peer earns each second. An honest peer sends fewer than ten messages a second. If two of 1000
- * machines compare tables (at most twice a minute) and find every record changed, each spends 700 units on the other.
+ * machines have no other peer, compare tables every 12 s and find every record changed, each spends 500 units on the other.
  */
 const unitsPerSecond = 100
 

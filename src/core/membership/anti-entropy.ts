@@ -1,5 +1,5 @@
 import type { NodeId } from '../model/ids.ts'
-import { compareIds } from '../model/ids.ts'
+import { sortedIds } from '../model/ids.ts'
 import { claimsPerMessageMax, recordsPerMessageMax } from '../model/limits.ts'
 import type { LivenessClaim, SignedRecord } from '../model/member.ts'
 import { compareRecords } from '../model/member.ts'
@@ -27,18 +27,22 @@ export function compareVersions(
   ours: readonly RecordVersion[],
   theirs: readonly RecordVersion[],
 ): Difference {
-  const theirById = new Map(theirs.map((version) => [version.id, version]))
   const surplus: NodeId[] = []
   const lacking: NodeId[] = []
-  for (const version of ours) {
-    const other = theirById.get(version.id)
-    theirById.delete(version.id)
+  const note = (version: RecordVersion, other: RecordVersion | undefined): void => {
     const order = other === undefined ? 1 : compareRecords(version, other)
     if (order > 0) surplus.push(version.id)
     if (order < 0) lacking.push(version.id)
   }
-  lacking.push(...theirById.keys())
-  return { lacking: lacking.toSorted(compareIds), surplus }
+  // Tables nearly always have the same members.
+  let same = 0
+  for (; same < ours.length && ours[same]!.id === theirs[same]?.id; same++) note(ours[same]!, theirs[same])
+  const theirById = new Map(theirs.slice(same).map((version) => [version.id, version]))
+  for (const version of ours.slice(same)) {
+    note(version, theirById.get(version.id))
+    theirById.delete(version.id)
+  }
+  return { lacking: sortedIds([...lacking, ...theirById.keys()]), surplus }
 }
 
 /**

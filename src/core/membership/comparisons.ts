@@ -4,7 +4,9 @@ import type { DigestMessage, MembershipMessage } from '../model/message.ts'
 import type { Random } from '../model/random.ts'
 import type { SpecTimers } from '../model/spec.ts'
 import { claimAgainst, compareVersions } from './anti-entropy.ts'
-import type { RecordTable } from './record-table.ts'
+import type { RecordTable, RecordVersion } from './record-table.ts'
+import { Surge } from './surge.ts'
+import { paceMs } from './throttle.ts'
 
 /** Up to this many connections, each new one begins with a comparison of tables. */
 const comparedConnections = 4
@@ -25,6 +27,9 @@ export class Comparisons {
   readonly #host: ComparisonHost
   readonly #table: RecordTable
   readonly #random: Random
+  readonly #surge = new Surge()
+  /** As of the last connection or comparison. */
+  #peers = 0
   #dueAt: Instant
   #lastAt: Instant = -Infinity
 
@@ -41,14 +46,32 @@ export class Comparisons {
    */
   peerUp(peer: NodeId, connections: number, now: Instant): void {
     const { probeTimeoutMs } = this.#host.timers()
+    this.#peers = connections
     if (connections <= comparedConnections || now >= this.#lastAt + probeTimeoutMs) this.with(peer, now)
+  }
+
+  /** A new record was accepted. Returns whether comparisons spread it, so that gossip need not. */
+  accepted(id: NodeId, now: Instant): boolean {
+    this.#surge.accepted(id, this.#table.ids.length, this.#roundMs, now)
+    if (!this.#surge.isOn(now)) return false
+    this.#dueAt = Math.min(this.#dueAt, Math.max(now, this.#lastAt + this.#roundMs))
+    return true
+  }
+
+  /** The time between comparisons in a surge. With few peers it is longer, or one of them would see a flood. */
+  get #roundMs(): number {
+    const roundMs = this.#host.timers().probeIntervalMs + paceMs(this.#table.ids.length)
+    return roundMs * Math.max(1, comparedConnections / Math.max(1, this.#peers))
   }
 
   /** Compares with somebody if it is time. */
   advance(now: Instant): void {
     if (now < this.#dueAt) return
-    this.#dueAt = now + this.#host.timers().antiEntropyIntervalMs * this.#random.between(0.9, 1.1)
-    for (const peer of this.#random.sample(this.#host.audience(), 1)) this.with(peer, now)
+    const audience = this.#host.audience()
+    this.#peers = audience.length
+    const intervalMs = this.#surge.isOn(now) ? this.#roundMs : this.#host.timers().antiEntropyIntervalMs
+    this.#dueAt = now + intervalMs * this.#random.between(0.9, 1.1)
+    for (const peer of this.#random.sample(audience, 1)) this.with(peer, now)
   }
 
   /** Compares tables with a peer. Digests cover only the records, so claims about dead members are sent as well. */
@@ -62,7 +85,7 @@ export class Comparisons {
   }
 
   /** Answers a digest: not at all if the tables are equal, else with our versions, or with the records that differ. */
-  answer(from: NodeId, message: DigestMessage): void {
+  answer(from: NodeId, message: DigestMessage, now: Instant): void {
     const whole = this.#table.whole()
     if (message.whole === whole) return
     if (message.versions.length === 0) {
@@ -71,8 +94,24 @@ export class Comparisons {
       return
     }
     const { lacking, surplus } = compareVersions(this.#table.versions(), message.versions)
-    this.#host.sendRecords(from, surplus)
-    if (lacking.length > 0) this.#host.send(from, { kind: 'records-request', ids: lacking })
+    const isSurge = this.#surge.isOn(now)
+    // In a surge the peer fetches what it lacks, perhaps from another node just now.
+    this.#host.sendRecords(from, isSurge ? [] : surplus)
+    const ids = isSurge ? this.#dueOf(lacking, message, now) : lacking
+    if (ids.length > 0) this.#host.send(from, { kind: 'records-request', ids })
+  }
+
+  /** Only progress can wait: without the record of a start or a refutation, a living node seems dead. */
+  #dueOf(lacking: readonly NodeId[], { versions }: DigestMessage, now: Instant): readonly NodeId[] {
+    const isRestart = ({ id, incarnation }: RecordVersion): boolean =>
+      this.#table.signed(id)?.record.incarnation !== incarnation
+    const wanted = new Set(lacking)
+    return versions
+      .filter(({ id }) => wanted.delete(id))
+      .filter(
+        (one) => isRestart(one) || !this.#surge.defers(one.id, this.#table.ids.length, this.#roundMs, now),
+      )
+      .map(({ id }) => id)
   }
 
   /** The timers have changed: brings the next comparison forward if they are shorter. */

@@ -187,7 +187,7 @@ export class Membership {
         for (const signed of message.records) if (!this.#learn(from, signed)) return
         return this.#onClaims(from, message.claims)
       case 'digest':
-        return this.#comparisons.answer(from, message)
+        return this.#comparisons.answer(from, message, now)
       case 'records-request':
         return this.#sendRecords(from, sortedIds(message.ids))
     }
@@ -346,6 +346,7 @@ export class Membership {
   #learn(from: NodeId, signed: SignedRecord): boolean {
     const { nodeId: id, incarnation } = signed.record
     if (id === this.#self) return this.#learnOwn(from, signed)
+    const wasSuspect = this.#table.liveness(id) === 'suspect'
     const offer = this.#table.offer(signed, this.#now)
     if (offer.kind === 'refused') {
       if (offer.fault === 'full') return true
@@ -363,7 +364,9 @@ export class Membership {
     }
     const { wasLiving, current, renewed } = offer
     this.#strangers.delete(id)
-    this.#spreadRecord(signed, from)
+    // Others wait for what a server lists, and a suspect has only seconds.
+    const isUrgent = signed.record.etcd.length > 0 || signed.record.left || (renewed && wasSuspect)
+    if (!this.#comparisons.accepted(id, this.#now) || isUrgent) this.#spreadRecord(signed, from)
     this.#changed(id, current)
     if (renewed || current.liveness === 'left') {
       const wasDead = this.#forgetCharges(id)

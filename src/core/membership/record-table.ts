@@ -15,6 +15,7 @@ export type RecordVersion = DigestMessage['versions'][number]
 
 interface Entry {
   signed: SignedRecord
+  version: RecordVersion
   liveness: Liveness
   since: Instant
   /** When the member, or something new about it, was last heard, in whole milliseconds. For display only. */
@@ -63,6 +64,8 @@ export class RecordTable {
   readonly #ranks: number[] = []
   #view: MembershipView | undefined
   #whole: Hash | undefined
+  /** The sum of the digests of all versions. */
+  readonly #sum = { high: 0, low: 0 }
   #living = 0
   readonly #banned = new Set<NodeId>()
   #ways: object = {}
@@ -148,8 +151,7 @@ export class RecordTable {
     const wasLiving = countsAsLiving(entry.liveness) === 1
     const renewed = record.incarnation > entry.signed.record.incarnation
     if (!sameWays(entry.signed.record, record)) this.#ways = {}
-    entry.signed = signed
-    this.#whole = undefined
+    this.#replace(entry, signed)
     const isGone = record.left || this.#banned.has(id)
     const liveness = isGone ? 'left' : renewed || entry.liveness === 'left' ? 'alive' : entry.liveness
     entry.lastHeard = Math.round(now)
@@ -166,8 +168,7 @@ export class RecordTable {
   replaceOwn(signed: SignedRecord, now: Instant): MemberView {
     const entry = this.#entry(this.#self)
     if (!sameWays(entry.signed.record, signed.record)) this.#ways = {}
-    entry.signed = signed
-    this.#whole = undefined
+    this.#replace(entry, signed)
     this.#settle(entry, signed.record.left ? 'left' : 'alive', now)
     return this.#viewOf(entry)
   }
@@ -214,27 +215,15 @@ export class RecordTable {
 
   /** Versions of all records, sorted by id. */
   versions(): RecordVersion[] {
-    return this.#sorted
-      .map(({ signed }) => signed.record)
-      .map(({ nodeId: id, incarnation, sequence }) => ({ id, incarnation, sequence }))
+    return this.#sorted.map(({ version }) => version)
   }
 
   /**
    * One digest over all versions: equal tables have equal digests. It is computed from the sum of the versions'
-   * digests, which are cached, so that a changed record costs one new digest. A collision merely delays a comparison.
+   * digests, so that a changed record costs one new digest. A collision merely delays a comparison.
    */
   whole(): Hash {
-    if (this.#whole !== undefined) return this.#whole
-    let count = 0
-    let high = 0
-    let low = 0
-    for (const { signed } of this.#sorted) {
-      const [first, second] = versionDigest(signed, this.#crypto)
-      count += 1
-      high = (high + first) % wordsEnd
-      low = (low + second) % wordsEnd
-    }
-    this.#whole = this.#crypto.digest('muster/digest/2', { count, high, low })
+    this.#whole ??= this.#crypto.digest('muster/digest/2', { count: this.#ids.length, ...this.#sum })
     return this.#whole
   }
 
@@ -269,11 +258,26 @@ export class RecordTable {
     return this.#entries.get(id) as Entry
   }
 
+  #replace(entry: Entry, signed: SignedRecord): void {
+    this.#addVersion(entry.signed, -1)
+    this.#addVersion(signed, 1)
+    entry.signed = signed
+    entry.version = versionOf(signed)
+  }
+
+  #addVersion(signed: SignedRecord, sign: 1 | -1): void {
+    const [high, low] = versionDigest(signed, this.#crypto)
+    this.#sum.high = (this.#sum.high + sign * high + wordsEnd) % wordsEnd
+    this.#sum.low = (this.#sum.low + sign * low + wordsEnd) % wordsEnd
+    this.#whole = undefined
+  }
+
   #put(signed: SignedRecord, now: Instant): MemberView {
     const id = signed.record.nodeId
     const liveness = signed.record.left || this.#banned.has(id) ? 'left' : 'alive'
     const entry: Entry = {
       signed,
+      version: versionOf(signed),
       liveness,
       since: now,
       lastHeard: Math.round(now),
@@ -291,7 +295,7 @@ export class RecordTable {
     this.#ranked.splice(place, 0, id)
     this.#ranks.splice(place, 0, rank)
     if (liveness === 'alive') this.#living++
-    this.#whole = undefined
+    this.#addVersion(signed, 1)
     this.#ways = {}
     this.#view = undefined
     return this.#viewOf(entry)
@@ -354,6 +358,10 @@ function isOversized(record: MemberRecord): boolean {
   return known
 }
 
+function versionOf({ record: { nodeId: id, incarnation, sequence } }: SignedRecord): RecordVersion {
+  return { id, incarnation, sequence }
+}
+
 /** 48 bits: two of them add up exactly. */
 const wordsEnd = 2 ** 48
 
@@ -363,8 +371,7 @@ const versionDigests = new WeakMap<SignedRecord, readonly [number, number]>()
 function versionDigest(signed: SignedRecord, crypto: Crypto): readonly [number, number] {
   const known = versionDigests.get(signed)
   if (known !== undefined) return known
-  const { nodeId: id, incarnation, sequence } = signed.record
-  const hash = crypto.digest('muster/version/1', { id, incarnation, sequence })
+  const hash = crypto.digest('muster/version/1', versionOf(signed))
   const made = [Number.parseInt(hash.slice(0, 12), 16), Number.parseInt(hash.slice(12, 24), 16)] as const
   versionDigests.set(signed, made)
   return made

@@ -53,7 +53,7 @@ it('is ready with a Node that is, and a kubelet that reports, though its state i
 
 it.each<readonly [string, Partial<KubeNodeView>, string]>([
   ['without a Node', { node: undefined }, 'its Node is not registered'],
-  ['before the first report', { lease: undefined }, 'its kubelet has not reported yet'],
+  ['with an old state and no lease', { lease: undefined }, 'its kubelet has stopped reporting'],
   ['before it has a state', { node: { metadata: { name: 'h4' } } }, 'its kubelet has not reported yet'],
   // The Node still says what the last kubelet that worked said of itself.
   [
@@ -63,6 +63,15 @@ it.each<readonly [string, Partial<KubeNodeView>, string]>([
   ],
 ])('is not heard %s', (_, change, blocker) => {
   expect(judgeNode({ ...view, ...change })).toMatchObject({ isReporting: false, isReady: false, blocker })
+})
+
+it('is heard by its Node while it has no lease yet', () => {
+  const at = (ageMs: number): boolean => {
+    const lastHeartbeatTime = new Date(view.now.getTime() - ageMs).toISOString()
+    const node = { status: { conditions: [{ type: 'Ready', status: 'True', lastHeartbeatTime }] } }
+    return judgeNode({ ...view, node, lease: undefined }).isReady
+  }
+  expect([at(1_000), at(70_000)]).toEqual([true, false])
 })
 
 it('is heard again before Kubernetes has noticed that its kubelet is back', () => {

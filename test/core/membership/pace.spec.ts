@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { BroadcastQueue } from '../../../src/core/membership/dissemination.ts'
 import { RecordThrottle, ViewThrottle, paceMs } from '../../../src/core/membership/throttle.ts'
 import { RecordTable } from '../../../src/core/membership/record-table.ts'
+import { Surge } from '../../../src/core/membership/surge.ts'
 import { FakeCrypto, machine, nodeName, recordOf, seeded, signed } from './virtual-network.ts'
 
 function tableOf(members: number): RecordTable {
@@ -121,4 +122,28 @@ it('a node of a large network starts exchanges only with the peers that it wants
   }
   expect(wanted).toHaveLength(16)
   expect([...addressed].toSorted()).toEqual(wanted)
+})
+
+describe('a surge', () => {
+  const surgeOf = (members: number, records: number): Surge => {
+    const surge = new Surge()
+    for (let index = 0; index < records; index++) surge.accepted(nodeName(index), members, 1_000, 0)
+    return surge
+  }
+
+  it('takes many records in a large network, and ends by itself', () => {
+    expect([surgeOf(24, 100), surgeOf(300, 31), surgeOf(300, 32)].map((one) => one.isOn(0))).toEqual([
+      false,
+      false,
+      true,
+    ])
+    expect(surgeOf(300, 32).isOn(8_000)).toBe(false)
+  })
+
+  it('lasts until the progress that it has left for later is due', () => {
+    const surge = surgeOf(300, 40)
+    const defers = (index: number, now: number): boolean => surge.defers(nodeName(index), 300, 1_000, now)
+    expect([defers(39, 7_000), defers(99, 7_000), defers(39, 9_000)]).toEqual([true, false, false])
+    expect(surge.isOn(10_000)).toBe(true)
+  })
 })
