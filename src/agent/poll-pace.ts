@@ -29,5 +29,7 @@ export function urgentMs(header: PlanHeader | undefined, observation: K3sObserva
   const isGranted = header?.phase === 'granted'
   if (!isGranted && header?.openChange?.kind !== 'add') return Number.POSITIVE_INFINITY
   const isServer = unitAlive(observation) && !observation.runsAgent
-  return isServer && (isGranted || !observation.ready) ? awaitedMs : joiningMs
+  // An initial server whose etcd serves and whose API starts is left in peace.
+  const isAwaited = isGranted ? observation.ready || observation.members === undefined : !observation.ready
+  return isServer && isAwaited ? awaitedMs : joiningMs
 }

@@ -198,7 +198,7 @@ export interface Distribution {
 /** What k3s would do at its first start, done ahead of it. */
 export interface Preloading {
   /**
-   * Ends the work, so that k3s may start. Resolves with the reason if it has failed, which costs only time.
+   * Ends the work, so that k3s may start, and may be called again. Resolves with the reason if it has failed, which costs only time.
    * @param how.waits whether an import is completed first
    * @param how.flags the names of the plan's flags for servers and agents
    */

@@ -5,7 +5,7 @@ import type { K3sObservation, K3sStep } from '../../src/core/k3s/types.ts'
 import type { Preloading } from '../../src/core/ports.ts'
 import { blank } from '../core/k3s/support.ts'
 
-function machine(observation: K3sObservation) {
+function machine(observation: K3sObservation, team: string[] = []) {
   const events: string[] = []
   const finish: Preloading['finish'] = async ({ waits, flags }) => {
     await Promise.resolve()
@@ -15,7 +15,12 @@ function machine(observation: K3sObservation) {
   const k3s = preloadFeature({
     distribution: { preload: async () => (events.push('begun'), { finish }) },
     glance: () => ({
-      chain: { newest: { plan: { body: { spec: { k3s: { serverArgs: { docker: [] } } } } } } },
+      membership: { self: 'own' },
+      chain: {
+        newest: {
+          plan: { header: { grant: { team } }, body: { spec: { k3s: { serverArgs: { docker: [] } } } } },
+        },
+      },
     }),
   } as never).aroundK3s!({
     observe: async () => observation,
@@ -34,6 +39,12 @@ it.each([
   await k3s.run({ kind: 'start', role } as K3sStep)
   await k3s.observe()
   expect(events).toEqual(['begun', 'make-authority', end, 'start'])
+})
+
+it('imports no further once the node is an initial server', async () => {
+  const { k3s, events } = machine({ ...blank, unit: 'absent' }, ['own'])
+  await k3s.observe()
+  await expect.poll(() => events).toEqual(['begun', 'ended docker'])
 })
 
 it.each<Partial<K3sObservation>>([

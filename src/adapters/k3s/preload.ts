@@ -44,6 +44,7 @@ export class Preload implements Preloading {
   /** These two resolve with the reason of a failure. */
   readonly #unpacked: Promise<string | undefined>
   readonly #imported: Promise<string | undefined>
+  #finished: Promise<string | undefined> | undefined
 
   constructor(init: PreloadInit) {
     this.#init = init
@@ -54,11 +55,16 @@ export class Preload implements Preloading {
     )
   }
 
-  async finish({ waits, flags }: Parameters<Preloading['finish']>[0]): Promise<string | undefined> {
+  finish({ waits, flags }: Parameters<Preloading['finish']>[0]): Promise<string | undefined> {
+    if (!waits) this.#abort.abort()
+    return (this.#finished ??= this.#finish(flags).catch(messageOf))
+  }
+
+  async #finish(flags: readonly string[]): Promise<string | undefined> {
     const { root, config } = this.#init.layout
     const texts = [...flags, ...(await readK3sFiles(root, config)).map(({ text }) => text)]
     const keepsImages = !texts.some((text) => importFlags.test(text))
-    if (!waits || !keepsImages) this.#abort.abort()
+    if (!keepsImages) this.#abort.abort()
     const failure = await this.#imported
     if (keepsImages && Object.keys(this.#cache).length > 0)
       await writeDurably(join(this.#images, '.cache.json'), JSON.stringify(this.#cache), 0o644)

@@ -1,5 +1,5 @@
 import { isDirty } from '../../../core/k3s/decision.ts'
-import type { K3sObservation, K3sStep } from '../../../core/k3s/types.ts'
+import type { K3sObservation } from '../../../core/k3s/types.ts'
 import type { Preloading } from '../../../core/ports.ts'
 import type { Feature, Uses } from '../../runtime/feature.ts'
 
@@ -12,34 +12,40 @@ export function preloadFeature({
   let preloading: Promise<Preloading | undefined> | undefined
   let isOver = false
 
-  const finish = async (step: K3sStep): Promise<void> => {
+  const finish = async (waits: boolean): Promise<void> => {
+    const isFirst = !isOver
     isOver = true
     const running = await preloading
-    preloading = undefined
     const { serverArgs = {}, agentArgs = {} } = glance().chain.newest?.plan.body.spec.k3s ?? {}
     const flags = Object.keys({ ...serverArgs, ...agentArgs })
-    // Others wait for a server's etcd, and k3s starts that before it imports.
-    const failure = await running?.finish({ waits: step.kind === 'start' && step.role === 'agent', flags })
-    if (failure !== undefined)
+    const failure = await running?.finish({ waits, flags })
+    if (failure !== undefined && isFirst)
       logger.info(
         { reason: 'K3sStep' },
         `k3s unpacks and imports at its start, since that failed before: ${failure}`,
       )
   }
 
+  const isOfTeam = (): boolean => {
+    const { chain, membership } = glance()
+    return chain.newest?.plan.header.grant?.team.includes(membership.self) === true
+  }
+
   return {
     aroundK3s: (k3s) => ({
       async observe() {
         const observation = await k3s.observe()
-        if (!isOver && isBlank(observation)) preloading ??= distribution.preload?.()
+        if (!isOver && isBlank(observation)) preloading ??= distribution.preload?.().catch(() => undefined)
+        // Others wait for a server's etcd, and k3s starts that before it imports.
+        if (!isOver && preloading !== undefined && isOfTeam()) void finish(false)
         return observation
       },
       async run(step) {
-        if (step.kind !== 'make-authority') await finish(step)
+        if (step.kind !== 'make-authority') await finish(step.kind === 'start' && step.role === 'agent')
         return k3s.run(step)
       },
     }),
-    stop: () => finish({ kind: 'stop' }),
+    stop: () => finish(false),
   }
 }
 
