@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Lab } from '../../src/lab/lab.ts'
 import { oneEtcd } from '../../test/lab/support/etcd.ts'
-import { until, withLab } from '../../test/support/site.ts'
+import { statuses, withLab } from '../../test/support/site.ts'
 import { lastStart, uptime } from './clock.ts'
 import { untilNodesAreReady } from './cluster-probes.ts'
 import type { Figure } from './figures.ts'
@@ -27,19 +27,11 @@ export async function measureFormations(
     await withLab(options, async (lab) => {
       const start = lastStart(lab)
       const fault = run % 2 === 0 ? 'no power cut' : await cutPower(lab, Math.random() * calm.at(-1)!)
-      await until(
-        lab,
-        fault,
-        600,
-        (said) => [...said.values()].filter(({ phase }) => phase === 'k3s-ready').length === 3,
-      )
       await untilNodesAreReady(lab)
+      const { lacking } = await lab.await('ready', { timeoutMs: 600_000 })
+      assert.deepEqual(lacking, [], fault)
       const seconds = uptime() - start
-      const said = await until(lab, 'active', 60, (all) =>
-        [...all.values()].every(({ plan }) => plan?.phase === 'active'),
-      )
-      assert.equal(said.size, 3)
-      await oneEtcd(lab, said)
+      await oneEtcd(lab, await statuses(lab))
       void (run % 2 === 0 ? calm : cut).push(seconds)
       console.log(`run ${run + 1}, ${fault}: ready after ${seconds.toFixed(0)} s`)
     })

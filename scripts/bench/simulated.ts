@@ -96,7 +96,7 @@ function run(
 
 /** The simulator's signatures are shorter than real ones. */
 function signedLike(record: SignedRecord['record']): SignedRecord {
-  return { record, signature: '0'.repeat(128) }
+  return { record, signature: new Uint8Array(64) }
 }
 
 const recordSizes = new WeakMap<SignedRecord['record'], number>()

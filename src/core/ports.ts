@@ -200,9 +200,12 @@ export interface Preloading {
   /**
    * Ends the work, so that k3s may start, and may be called again. Resolves with the reason if it has failed, which costs only time.
    * @param how.waits whether an import is completed first
-   * @param how.flags the names of the plan's flags for servers and agents
+   * @param how.flags the names of the plan's flags for servers and agents. Without a plan, no import counts
    */
-  finish(how: { readonly waits: boolean; readonly flags: readonly string[] }): Promise<string | undefined>
+  finish(how: {
+    readonly waits: boolean
+    readonly flags: readonly string[] | undefined
+  }): Promise<string | undefined>
 }
 
 /** A snapshot of etcd, which is read as it is iterated. */

@@ -9,7 +9,7 @@ function machine(observation: K3sObservation, team: string[] = []) {
   const events: string[] = []
   const finish: Preloading['finish'] = async ({ waits, flags }) => {
     await Promise.resolve()
-    events.push(`${waits ? 'completed' : 'ended'} ${flags.join()}`)
+    events.push(`${waits ? 'completed' : 'ended'} ${flags?.join()}`)
     return undefined
   }
   const k3s = preloadFeature({

@@ -275,6 +275,7 @@ const waits: Readonly<Record<string, readonly string[]>> = {
     'the Kubernetes API for a request',
   ],
   'features/volumes/protection/outdated.ts': ['the links of a node that has just booted'],
+  'features/volumes/protection/passes.ts': ['the marks on files to be old'],
   'features/volumes/protection/peers.ts': ["the end of a peer's job"],
   'features/volumes/protection/taker.ts': ['the next second'],
   'operations/turn.ts': ['another operation'],

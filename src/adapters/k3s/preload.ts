@@ -60,10 +60,10 @@ export class Preload implements Preloading {
     return (this.#finished ??= this.#finish(flags).catch(messageOf))
   }
 
-  async #finish(flags: readonly string[]): Promise<string | undefined> {
+  async #finish(flags: readonly string[] | undefined): Promise<string | undefined> {
     const { root, config } = this.#init.layout
-    const texts = [...flags, ...(await readK3sFiles(root, config)).map(({ text }) => text)]
-    const keepsImages = !texts.some((text) => importFlags.test(text))
+    const texts = [...(flags ?? []), ...(await readK3sFiles(root, config)).map(({ text }) => text)]
+    const keepsImages = flags !== undefined && !texts.some((text) => importFlags.test(text))
     if (!keepsImages) this.#abort.abort()
     const failure = await this.#imported
     if (keepsImages && Object.keys(this.#cache).length > 0)

@@ -23,6 +23,7 @@ import { localSteps } from '../../../src/agent/features/volumes/protection/local
 import { Orders } from '../../../src/agent/features/volumes/protection/orders.ts'
 import { withdraw } from '../../../src/agent/features/volumes/protection/outdated.ts'
 import type { Purpose } from '../../../src/agent/features/volumes/protection/passes.ts'
+import { Passes } from '../../../src/agent/features/volumes/protection/passes.ts'
 import { Precedence } from '../../../src/agent/features/volumes/protection/precedence.ts'
 import { unsavedFault, withdrawnFault } from '../../../src/agent/features/volumes/protection/provenance.ts'
 import { RepositoryStore } from '../../../src/agent/features/volumes/protection/store.ts'
@@ -392,10 +393,36 @@ it('freezes nothing if a whole draft is still what the volume holds, however lon
   )
   await take()
   expect(world.passes.at(-1), 'the draft lacks a file').toBe('frozen changes')
+})
 
-  tools.hasChanged.mockResolvedValueOnce(false).mockResolvedValue(true)
-  await take()
-  expect(world.passes.slice(-2), 'a hook has written').toEqual(['running changes', 'frozen changes'])
+it.each([
+  ['stays idle', [false, false], ['running a b', 'running b', 'frozen b']],
+  ['is written to', [false, true], ['running a b', 'running b', 'frozen b', 'running a b', 'frozen a b']],
+])('freezes a pod for its busy volume, while the other %s', async (_, changes, expected) => {
+  const passes: string[] = []
+  const snapshot: VolumeTools['snapshot'] = async (jobs, { pause }) => {
+    passes.push([pause ? 'frozen' : 'running', ...jobs.map(({ directory }) => directory)].join(' '))
+    return jobs.map(({ directory }) => ({ id: `${directory} ${passes.length}`, bytes: 1 }))
+  }
+  const tools = {
+    snapshot,
+    hasChanged: async (directory: string) => directory === 'b' || changes.shift(),
+    flush: async () => true,
+    markChanged: async () => true,
+    users: async () => [{ uid: '', volumes: ['a', 'b'] }],
+  }
+  const hooks = { around: (_volumes: unknown, _users: unknown, task: () => unknown) => task() }
+  const time = { now: () => 0, wallMs: () => 0 }
+  const [volumes, jobs] = [
+    ['a', 'b'].map((one) => ({ name: one })),
+    ['a', 'b'].map((directory) => ({ directory })),
+  ]
+  const parts = { tools, hooks, time, logger: silent }
+  const { snapshots } = await new Passes(parts as never, volumes as never, jobs as never, work.signal).take(
+    'scheduled',
+  )
+  expect(passes).toEqual(expected)
+  expect(snapshots.map(({ id }) => id)).toEqual(expected.length === 3 ? ['a 1', 'b 3'] : ['a 5', 'b 5'])
 })
 
 it.each([

@@ -16,8 +16,8 @@ export function preloadFeature({
     const isFirst = !isOver
     isOver = true
     const running = await preloading
-    const { serverArgs = {}, agentArgs = {} } = glance().chain.newest?.plan.body.spec.k3s ?? {}
-    const flags = Object.keys({ ...serverArgs, ...agentArgs })
+    const spec = glance().chain.newest?.plan.body.spec.k3s
+    const flags = spec && Object.keys({ ...spec.serverArgs, ...spec.agentArgs })
     const failure = await running?.finish({ waits, flags })
     if (failure !== undefined && isFirst)
       logger.info(

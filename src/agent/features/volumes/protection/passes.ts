@@ -40,12 +40,11 @@ export class Passes {
   readonly #jobs: readonly SnapshotJob[]
   readonly #signal: AbortSignal
   readonly #paused: readonly LocalVolume[]
-  readonly #seconds: number
+  #seconds: number
   readonly #claims: string
   /** A file that was written since the second `dirtySince` may have changed again without a trace. */
   #draft: (Pass & { readonly dirtySince: number; readonly clockMs: number }) | undefined
-  /** A volume that had seemed idle was written to. */
-  #isRestless = false
+  #sparesIdle = true
 
   constructor(
     parts: PassParts,
@@ -84,9 +83,11 @@ export class Passes {
   }
 
   async #attempt(purpose: Purpose, needsDraft: boolean): Promise<Pass | 'too-slow' | 'changed'> {
+    const { tools } = this.#parts
     for (let round = 0; needsDraft && round < draftsMax; round++) {
       const tookMs = await this.#takeDraft()
-      if ((await this.#idleDrafts()).every(Boolean)) return this.#readBusy()
+      const idle = this.#sparesIdle ? await this.#idleDrafts() : []
+      if (idle.some(Boolean)) return this.#besideIdle(purpose, idle)
       const isCloned = tookMs > cloneAboveMs && (await this.#canClone())
       // The first draft reads the changes of an hour. The second shows what a pause would take.
       const cloned = isCloned && round === 1 ? await this.#readClones() : undefined
@@ -95,41 +96,41 @@ export class Passes {
     }
     // A frozen pass may be faster, so one that was asked for is tried.
     if (needsDraft && purpose === 'scheduled') return 'too-slow'
-    return this.#readBusy()
+    const jobs = this.#resting(await this.#nextJobs())
+    const { takenAt, result } = await this.#inPause((pause) =>
+      tools.snapshot(jobs, { signal: this.#signal, ...(pause.users.length > 0 && { pause }) }),
+    )
+    return typeof result === 'string' ? result : { takenAt, snapshots: result }
   }
 
-  /** Freezes the pods for the volumes whose drafts are outdated. The others must still be idle afterwards. */
-  async #readBusy(): Promise<Pass | 'too-slow' | 'changed'> {
-    const { tools } = this.#parts
-    const next = this.#resting(await this.#nextJobs())
-    return this.#withHooks(async () => {
-      const drafts = await this.#idleDrafts()
-      const jobs = next.filter((_, at) => drafts[at] === undefined)
-      if (jobs.length === 0) return { takenAt: this.#second(), snapshots: drafts.flatMap((one) => one ?? []) }
-      const { takenAt, result } = await this.#inPause((pause) =>
-        tools.snapshot(jobs, { signal: this.#signal, ...(pause.users.length > 0 && { pause }) }),
-      )
-      if (typeof result === 'string') return result
-      const after = drafts.some(Boolean) ? await this.#idleDrafts() : []
-      this.#isRestless ||= drafts.some((draft, at) => draft !== undefined && after[at] === undefined)
-      if (drafts.some(Boolean) && this.#isRestless) return 'changed'
-      return { takenAt, snapshots: next.map((job, at) => drafts[at] ?? result[jobs.indexOf(job)]!) }
-    })
+  /** Saves the other volumes as if they were alone. Those that were idle before and after belong to the same moment. */
+  async #besideIdle(
+    purpose: Purpose,
+    idle: readonly (SavedSnapshot | undefined)[],
+  ): Promise<Pass | 'changed'> {
+    const busyOf = <T>(all: readonly T[]): T[] => all.filter((_, at) => idle[at] === undefined)
+    if (idle.every(Boolean)) return { takenAt: this.#second(), snapshots: this.#draft!.snapshots }
+    const busy = new Passes(this.#parts, busyOf(this.#volumes), busyOf(this.#jobs), this.#signal)
+    busy.#draft = { ...this.#draft!, snapshots: busyOf(this.#draft!.snapshots) }
+    busy.#seconds = this.#seconds
+    busy.#sparesIdle = this.#sparesIdle = false
+    const pass = await busy.take(purpose)
+    const after = await this.#idleDrafts()
+    if (idle.some((draft, at) => draft !== undefined && after[at] === undefined)) return 'changed'
+    const taken = [...pass.snapshots]
+    return { ...pass, snapshots: idle.map((draft) => draft ?? taken.shift()!) }
   }
 
-  /** For each volume its draft, if that is what the volume holds now. */
+  /** For each volume its draft, if that is what the volume holds now. Hooks must run around the moment of a backup. */
   async #idleDrafts(): Promise<readonly (SavedSnapshot | undefined)[]> {
-    const draft = this.#draft
+    const { snapshots, dirtySince, clockMs } = this.#draft!
     const drafts: (SavedSnapshot | undefined)[] = []
     for (const [at, { directory }] of this.#jobs.entries()) {
-      const isTrusted =
-        draft !== undefined &&
-        !this.#isRestless &&
-        draft.snapshots[at]!.isPartial !== true &&
-        !policyOf(this.#volumes[at]!.annotations).rereads
-      const isIdle = isTrusted && !(await this.#parts.tools.hasChanged(directory, draft.dirtySince))
+      const { pre, post, rereads } = policyOf(this.#volumes[at]!.annotations)
+      const isTrusted = !pre && !post && !rereads && snapshots[at]!.isPartial !== true
+      const isIdle = isTrusted && !(await this.#parts.tools.hasChanged(directory, dirtySince))
       // After the clock was set back, a write has an earlier time.
-      drafts.push(isIdle && this.#clockMs() > draft.clockMs - 500 ? draft.snapshots[at] : undefined)
+      drafts.push(isIdle && this.#clockMs() > clockMs - 500 ? snapshots[at] : undefined)
     }
     return drafts
   }
@@ -187,8 +188,8 @@ export class Passes {
         // A reflink copy waits for dirty pages.
         await tools.flush(directory, this.#second() - writebackSeconds)
       }
-      const { takenAt, result } = await this.#withHooks(() =>
-        this.#inPause((pause) => tools.clone(jobs, { pause, signal: this.#signal })),
+      const { takenAt, result } = await this.#inPause((pause) =>
+        tools.clone(jobs, { pause, signal: this.#signal }),
       )
       if (result !== true) return undefined
       const copies = jobs.map(({ repository, clone }) => ({
@@ -202,26 +203,24 @@ export class Passes {
     }
   }
 
-  async #withHooks<T>(task: () => Promise<T>): Promise<T> {
-    return this.#parts.hooks.around(this.#volumes, await this.#usersOf(this.#volumes), task)
-  }
-
   async #inPause<T>(
     task: (pause: { users: readonly VolumeUser[]; seconds: number }) => Promise<T>,
   ): Promise<{ takenAt: number; result: T | 'changed' }> {
-    const { time, logger } = this.#parts
-    const users = await this.#usersOf(this.#paused)
-    const [startedAt, takenAt] = [time.now(), this.#second()]
-    const result = await task({ users, seconds: this.#seconds })
-    if (users.length > 0)
-      logger.info(
-        { reason: 'VolumePaused' },
-        `paused the pods of ${this.#claims} for ${time.now() - startedAt} ms`,
+    const { hooks, time, logger } = this.#parts
+    return hooks.around(this.#volumes, await this.#usersOf(this.#volumes), async () => {
+      const users = await this.#usersOf(this.#paused)
+      const [startedAt, takenAt] = [time.now(), this.#second()]
+      const result = await task({ users, seconds: this.#seconds })
+      if (users.length > 0)
+        logger.info(
+          { reason: 'VolumePaused' },
+          `paused the pods of ${this.#claims} for ${time.now() - startedAt} ms`,
+        )
+      const hasNewPod = (await this.#usersOf(this.#paused)).some(
+        ({ uid }) => !users.some((user) => user.uid === uid),
       )
-    const hasNewPod = (await this.#usersOf(this.#paused)).some(
-      ({ uid }) => !users.some((user) => user.uid === uid),
-    )
-    return { takenAt, result: hasNewPod ? 'changed' : result }
+      return { takenAt, result: hasNewPod ? 'changed' : result }
+    })
   }
 
   async #nextJobs(): Promise<readonly SnapshotJob[]> {
