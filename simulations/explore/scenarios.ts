@@ -81,6 +81,7 @@ const abc = 'abc'
 
 /** Each takes several seconds. */
 const slow: ReadonlySet<string> = new Set([
+  'k3s: a server leaves the plan and comes back; power lost once',
   'k3s: a server loses its data, says so, leaves the plan and comes back',
   'expect: 3 machines, 3 votes, 2 emptied registers',
   'expect: 3 machines, 3 votes, a whole disk lost under its key',
