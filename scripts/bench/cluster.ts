@@ -13,7 +13,7 @@ import { controlBytes, countControl } from './traffic.ts'
 const nodes = 5
 
 /** Pause before traffic is counted, in which the work after the activation ends. */
-const settleMs = 15_000
+const settleMs = 45_000
 const idleMs = 40_000
 
 /** Seconds from the last start. */
