@@ -1,7 +1,7 @@
 // Proves with the real agent and command line of the previous release that its site is upgraded node by node, that its
 // backup is restored, and that its command line still operates the upgraded site. An exhaustive run adds the real OS with
 // an application, and sites that are older still.
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { callRoute } from '../../src/api/call.ts'
 import { levelMax } from '../../src/core/model/level.ts'
 import type { Lab } from '../../src/lab/lab.ts'
@@ -50,7 +50,11 @@ it.skipIf(isSkipped)(
       await old('key', 'new', 'second.key')
       await old('operator', 'add', 'second.key', ...first)
       await expectToken(lab, await old('token', 'rotate', ...first))
-      await old('backup', 'create', 'old.age')
+      // The previous release gives up if its server is unready for a moment, as on a busy machine.
+      await vi.waitFor(() => old('backup', 'create', 'old.age'), {
+        timeout: 120_000 * timeFactor,
+        interval: 2_000,
+      })
       const before = await trustOf(lab)
 
       const switchTo = async (release: Release | 'this code', host: string): Promise<void> => {
