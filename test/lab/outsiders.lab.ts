@@ -9,7 +9,7 @@ import { address4Of, address6Of, gateway, hostDevice } from '../../src/lab/addre
 import type { Lab } from '../../src/lab/lab.ts'
 import { runInside } from '../../src/lab/namespaces.ts'
 import type { Knock } from '../support/knock.ts'
-import { realK3s, statuses } from '../support/site.ts'
+import { realK3s, statuses, until } from '../support/site.ts'
 import { timeFactor } from '../support/time-factor.ts'
 import { apiAnswers, eventually, kube, listOf, nodesReady } from './support/kubernetes.ts'
 import { podsReachEachOther, startWeb } from './support/pods.ts'
@@ -46,7 +46,7 @@ describe('three servers without a spare', () => {
 
   scenario('become one cluster', async (lab) => {
     expect((await lab.await('ready', { timeoutMs: 300_000 * timeFactor })).lacking).toEqual([])
-    const said = await statuses(lab)
+    const said = await until(lab, 'all agents answer', 60, ({ size }) => size === 3)
     await nodesReady(lab, said)
     for (const index of [1, 2]) {
       const { address4, address6 } = said.get(`h${index}`)!.assignment!
