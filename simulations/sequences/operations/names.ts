@@ -109,7 +109,7 @@ export const leftOut: Readonly<Record<string, string>> = {
   'it only reads': `status, why, events, support, get *, plan explain, role list, netcheck, wait, kubeconfig, access,
     rollout status, spec show, spec diff, backup list, recovery-key, token show, config site, config show, netboot status,
     volume list, machine slots, machine status, machine disks, console, version, completion, app status, app diff,
-    alerts list`,
+    alerts list, node-names`,
   'it is another spelling of `backup`': 'backup create',
   'it only carries other commands': 'connect, connect stdio, dashboard',
   'it works on files, without a site': `backup verify, backup config, backup identity, init, iso, config init, config validate,
