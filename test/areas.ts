@@ -197,6 +197,16 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
     parts: ['lab-rollout', 'lab-small-site', 'lab-previous-release', 'sim-roll-outs'],
   },
+  machines: {
+    paths: [
+      feature('machines'),
+      'src/adapters/machine/**',
+      'src/config/{change,check-rules,lan,machine-rules}.ts',
+      'src/core/*/lan.ts',
+      'src/os/boot/{lan-links,reload,staged-change,undo}.ts',
+    ],
+    parts: ['lab-unlike-machines', 'lab-rollout'],
+  },
   gitops: { paths: [feature('rollout-object'), 'src/adapters/k3s/rollout-*.ts'], parts: ['lab-gitops'] },
   registries: { paths: ['src/os/registry/**'], parts: ['lab-mixed-site', 'lab-small-site'] },
   pods: {

@@ -88,7 +88,7 @@ Maintainer: The authors of muster <muster@invalid>
 Section: admin
 Priority: optional
 Depends: libc6 (>= 2.28), libstdc++6, iproute2, kmod, nftables
-Recommends: restic (>= 0.14)
+Recommends: restic (>= 0.14), smartmontools (>= 7)
 Suggests: etcd-client, etcd-server, keepalived, openssh-client,
  cryptsetup-bin, dosfstools, mmdebstrap, mtools, squashfs-tools, uidmap, xorriso
 Description: peer-to-peer k3s cluster bootstrapper

@@ -1,6 +1,7 @@
-import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { disksUnder } from '../system/block-devices.ts'
+import { existsSync, readdirSync } from 'node:fs'
 import * as os from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { formatPrefix, parsePrefix } from '../core/addresses/prefix.ts'
 import type { BirthRecord } from '../core/identity/birth.ts'
 import { macLengthMax, macsMax } from '../core/identity/birth.ts'
@@ -28,9 +29,6 @@ export interface FactsSource {
   readonly excludedLinks?: readonly string[]
 }
 
-/** Limit for stacked block devices, such as device mapper. Real machines have fewer. */
-const blockLevelsMax = 8
-
 /** Reads the facts of this machine. Never throws: a value that cannot be read is empty. */
 export function readFacts(source: FactsSource = {}): {
   readonly facts: HardwareFacts
@@ -52,7 +50,7 @@ export function readFacts(source: FactsSource = {}): {
       machineId,
       productUuid: readLine(join(root, 'sys/class/dmi/id/product_uuid')).toLowerCase(),
       macs: physicalMacs(join(root, 'sys/class/net')),
-      diskSerial: statePath === undefined ? '' : diskSerial(join(root, 'sys/dev/block'), statePath),
+      diskSerial: statePath === undefined ? '' : diskSerial(root, statePath),
     },
   }
 }
@@ -93,33 +91,14 @@ function physicalMacs(directory: string): readonly string[] {
   )
 }
 
-/** Serial number of the disk that holds a path, found through partitions and device mapper in sysfs. */
-function diskSerial(blockDirectory: string, path: string): string {
-  try {
-    const { dev } = statSync(path)
-    let block = realpathSync(join(blockDirectory, deviceNumber(dev)))
-    for (let level = 0; level < blockLevelsMax; level++) {
-      const [slave] = listDirectory(join(block, 'slaves')).toSorted()
-      if (existsSync(join(block, 'partition'))) block = dirname(block)
-      else if (slave === undefined) break
-      else block = realpathSync(join(block, 'slaves', slave))
-    }
-    const found = ['serial', 'device/serial', 'wwid', 'device/wwid'].map((name) =>
-      readLine(join(block, name)),
+/** Serial number of the first disk that holds a path. */
+function diskSerial(root: string, path: string): string {
+  const found = disksUnder(root, path)
+    .slice(0, 1)
+    .flatMap((disk) =>
+      ['serial', 'device/serial', 'wwid', 'device/wwid'].map((name) => readLine(join(disk, name))),
     )
-    return found.find((serial) => serial !== '') ?? ''
-  } catch {
-    // The path is not on a block device: tmpfs, an overlay filesystem, a container.
-    return ''
-  }
-}
-
-/** `major:minor` of a Linux device number (makedev(3)). */
-function deviceNumber(device: number): string {
-  const value = BigInt(device)
-  const major = ((value >> 8n) & 0xfffn) | ((value >> 32n) & 0xffff_f000n)
-  const minor = (value & 0xffn) | ((value >> 12n) & 0xffff_ff00n)
-  return `${major}:${minor}`
+  return found.find((serial) => serial !== '') ?? ''
 }
 
 function readLine(path: string): string {

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { ConfigSource } from '../config/index.ts'
 import { unreadable } from '../errors/index.ts'
 import { exposureOf } from '../system/files.ts'
+import { onMachine } from '../system/hardware.ts'
 import { readSavedBytes, savedText } from '../system/saved-text.ts'
 
 /** The directory for cloud-config files on a machine. */
@@ -10,11 +11,16 @@ export const configDirectory = '/etc/muster'
 
 /**
  * Reads the named files or, if none is named, every `*.yaml` and `*.yml` in the configuration directory below `root`,
- * in alphabetical order. Throws ERR_CONFIG_UNREADABLE if one of them cannot be read.
+ * in alphabetical order. Only those are known to be this machine's. Throws ERR_CONFIG_UNREADABLE if one of them cannot be read.
  */
 export function readConfigFiles(configFiles: readonly string[], root: string): ConfigSource[] {
   const paths = configFiles.length > 0 ? configFiles : filesIn(join(root, configDirectory))
-  return paths.map((path) => ({ path, ...savedText(readSavedBytes(path)), exposure: exposureOf(path) }))
+  const sources = paths.map((path) => ({
+    path,
+    ...savedText(readSavedBytes(path)),
+    exposure: exposureOf(path),
+  }))
+  return configFiles.length > 0 ? sources : onMachine(sources, root)
 }
 
 function filesIn(directory: string): string[] {

@@ -1,3 +1,4 @@
+import { classOf } from './features/machines/disk-watch.ts'
 import { uptime } from 'node:os'
 import type { Components } from '../components/index.ts'
 import { joinTicketOfVoucher } from '../components/vouchers.ts'
@@ -32,6 +33,7 @@ export async function createNode(
   const isQuick = config.bootstrapDelayMs > 0 && config.bootstrapDelayMs < heardWithinMs
   const awaitsCable = components.installations !== undefined && !isQuick
   const delayMs = await bootstrapDelayOf({ root, config, token }, components.time.wallMs())
+  const disks = components.machine?.disks
   return new ClusterNode({
     ...components,
     networkId: keys.networkId,
@@ -50,6 +52,7 @@ export async function createNode(
     clock: components.time.wallMs() / 1_000,
     spec: specOf(config, token),
     isWitness: config.isWitness === true && config.k3s.enabled,
+    disk: disks && classOf(disks.firstSyncMs ?? 0, disks.isCard),
     mayStretch: config.mayStretch === true,
     ...(running && { system: writeSystem(running) }),
     overlay: {

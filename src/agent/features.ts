@@ -9,6 +9,7 @@ import { clockFeature } from './features/clock/index.ts'
 import { clusterFeature } from './features/cluster/index.ts'
 import { encryptionFeature } from './features/encryption/index.ts'
 import { eventsFeature } from './features/events/index.ts'
+import { machinesFeature } from './features/machines/index.ts'
 import { namesFeature } from './features/names/index.ts'
 import { netbootFeature } from './features/netboot/index.ts'
 import { nodeStatusFeature } from './features/node-status/index.ts'
@@ -56,7 +57,8 @@ export async function createFeatures(context: Context): Promise<Features> {
   const backups = backupsFeature(context, encryption, token, () => volumes.recordWriters())
   const events = await eventsFeature(context)
   const [board, audit] = [new OperationBoard(), auditIn(events)]
-  const volumes: VolumesFeature = volumesFeature(context, { board, audit })
+  const machines = machinesFeature(context, () => site.observer)
+  const volumes: VolumesFeature = volumesFeature(context, { board, audit, diskAlarm: machines.diskAlarm })
   const nodes = nodesFeature(context, volumes, board)
   const pods = podsFeature(context, nodes)
   const holds = await RolloutWatch.open(context)
@@ -81,7 +83,13 @@ export async function createFeatures(context: Context): Promise<Features> {
   board.report('leave', () => nodes.own.operations)
   board.report('app', apps.operations)
   board.report('volume', volumes.operations)
-  const site = siteFeature(context, events, encryption, apps.items)
+  const site: ReturnType<typeof siteFeature> = siteFeature(
+    context,
+    events,
+    encryption,
+    apps.items,
+    machines.describe,
+  )
   const services =
     config.k3s.enabled && context.servicePorts
       ? await servicesFeature(context, context.servicePorts, site.observer)
@@ -106,6 +114,7 @@ export async function createFeatures(context: Context): Promise<Features> {
     token,
     bootstrapFeature(context),
     namesFeature(context),
+    machines,
     netbootFeature(context),
     events,
     { routes: { 'GET /v1/operations': () => board.list() } },
@@ -126,7 +135,7 @@ export async function createFeatures(context: Context): Promise<Features> {
         scrub: events.scrub,
       })),
     clusterFeature(context, events),
-    statusFeature(context, events, apiAddress, services),
+    statusFeature(context, events, apiAddress, services, machines.whereabouts),
     config.metrics &&
       (await import('./features/metrics/index.ts')).metricsFeature(context, clock, events, volumes),
   ])

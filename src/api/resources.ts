@@ -235,6 +235,8 @@ export type ConditionList = ResourceList<'ConditionList', Condition & Dated>
 export interface AddressItem {
   readonly address4: string
   readonly address6: string
+  /** With `muster.lan`, its address on the LAN. */
+  readonly lan?: string
   readonly name: string
   readonly nodeId: NodeId
   readonly role: NodeRole | ''

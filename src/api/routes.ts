@@ -1,3 +1,4 @@
+import type { LocateRequest, LocateResource, MachineList, OwnConfigResource } from './machine-resources.ts'
 import type { AlertList, AlertTest } from './alert-resources.ts'
 import type { AppDiff, AppList, AppRequestBody, AppUpload } from './app-resources.ts'
 import type { NetbootRequest, NetbootResource } from './netboot-resources.ts'
@@ -123,6 +124,12 @@ export interface Routes {
   'GET /v1/why': Call<WhyResource>
   /** The nodes that this node knows, with their state and role. */
   'GET /v1/members': Call<MemberList>
+  /** The machine of every node: its hardware, and the rules that match it. It waits a few seconds for them. */
+  'GET /v1/machines': Call<MachineList>
+  /** This node's own configuration files. They may contain secrets. */
+  'GET /v1/own-config': Call<OwnConfigResource>
+  /** Makes this machine beep and blink. */
+  'POST /v1/locate': Call<LocateResource, LocateRequest>
   /** This node's connections to its peers. */
   'GET /v1/peers': Call<PeerList>
   /** What this machine's network allows. It asks the router, which takes about 3 seconds. */

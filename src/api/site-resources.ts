@@ -89,6 +89,8 @@ export interface SiteNode {
   /** Overlay addresses; empty if it is not in the plan. */
   readonly address4: string
   readonly address6: string
+  /** The model, serial number and location of its machine, if any of them is known. */
+  readonly machine?: string
   /** The IP addresses of its machine. */
   readonly addresses: readonly string[]
   /** Versions of muster, k3s and its image; empty if unknown. */

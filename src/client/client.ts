@@ -1,3 +1,4 @@
+import type { LocateResource, MachineList, OwnConfigResource } from '../api/machine-resources.ts'
 import type { AppDiff, AppItem, AppList } from '../api/app-resources.ts'
 import type { AlertList, AlertTest } from '../api/alert-resources.ts'
 import type { NetbootResource } from '../api/netboot-resources.ts'
@@ -159,6 +160,21 @@ export class MusterClient {
   /** The node's conditions. */
   conditions(options?: RequestOptions): Promise<ConditionList> {
     return this.#session(options).call('GET /v1/conditions')
+  }
+
+  /** The machine of every node: its hardware, and the rules that match it. */
+  machines(options?: RequestOptions): Promise<MachineList> {
+    return this.#session(options).call('GET /v1/machines')
+  }
+
+  /** This node's configuration files besides the site's. They may contain secrets. */
+  ownConfig(options?: RequestOptions): Promise<OwnConfigResource> {
+    return this.#session(options).call('GET /v1/own-config')
+  }
+
+  /** Makes this node's machine beep and blink for up to 255 seconds. 0 ends that. */
+  locate(seconds: number, options?: RequestOptions): Promise<LocateResource> {
+    return this.#session(options).call('POST /v1/locate', { seconds })
   }
 
   /** The overlay addresses and their nodes. */

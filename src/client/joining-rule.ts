@@ -4,6 +4,7 @@ import { isVoucherOf } from '../components/vouchers.ts'
 import type { AgentConfig, ConfigSource, Rule, RuleViolation } from '../config/index.ts'
 import { readConfig, siteFileOf } from '../config/index.ts'
 import { isStaticAddress } from '../config/site-file.ts'
+import { rangeSize } from '../core/addresses/lan.ts'
 import { parsePrefix } from '../core/addresses/prefix.ts'
 import { keysOf } from '../core/token/key-schedule.ts'
 import { parseToken } from '../core/token/text.ts'
@@ -91,7 +92,19 @@ function voucherFaults({ voucher = '' }: AgentConfig, token: NetworkToken): read
 
 function addressFaults(config: AgentConfig, token: NetworkToken): readonly RuleViolation[] {
   const bootstrap = bootstrapOf(config, token)
-  const { ipv4 } = specOf(config, token).addresses
+  const {
+    addresses: { ipv4 },
+    lan,
+  } = specOf(config, token)
+  const onLan = lan ? rangeSize(lan) : Infinity
+  if ('expect' in bootstrap && bootstrap.expect > onLan && onLan > 0)
+    return [
+      {
+        path: 'muster.lan.addresses',
+        message: `has room for ${onLan} of the ${bootstrap.expect} nodes that are expected`,
+        suggestion: 'Use a larger range.',
+      },
+    ]
   const room = 2 ** (32 - (parsePrefix(ipv4)?.bits ?? 0)) - 2
   if (!('expect' in bootstrap) || bootstrap.expect <= room) return []
   const message = `the overlay network ${ipv4} has room for ${room} nodes, but ${bootstrap.expect} are expected`

@@ -8,6 +8,7 @@ import {
   meantFlag,
   secretFlagAdvice,
 } from '../config/index.ts'
+import { lanFault } from '../core/addresses/lan.ts'
 import { CodecError } from '../core/model/codec.ts'
 import type { ClusterSpec } from '../core/model/spec.ts'
 import { specCodec } from '../core/model/wire.ts'
@@ -192,6 +193,8 @@ function checkedSpec(tree: unknown, path = 'the spec'): ClusterSpec {
           'another flag: muster sets this one itself, or does not support it',
         )
     }
+    const lan = lanFault(spec)
+    if (lan !== undefined) throw new CodecError(`.lan.${lan.key}`, `another value: this one ${lan.message}`)
     const flag = Object.keys(spec.k3s.agentArgs).find(isServerFlag)
     if (flag !== undefined)
       throw new CodecError(

@@ -161,6 +161,7 @@ export type WarningCode =
   | 'release-missing'
   | 'backup-on-node'
   | 'token-rotated'
+  | 'rule-unmatched'
   | 'vouchers-disabled'
   | 'no-address-to-block'
   | 'no-spare-worker'
@@ -418,8 +419,18 @@ export interface ConfigPreview extends Resource<'ConfigPreview'> {
   /** The cluster-wide settings that change, from the values that the cluster has. */
   readonly settings: readonly SpecChange[]
   readonly items: readonly (Pick<RolloutItem, 'nodeId' | 'name' | 'role'> & {
-    readonly consequence: 'restarts' | 'agent-restarts' | 'nothing' | 'left-out'
+    /** `applies`: nothing restarts. `restarts`: it reboots. `unknown`: it is offline, and rules may match it. */
+    readonly consequence:
+      | 'nothing'
+      | 'applies'
+      | 'agent-restarts'
+      | 'k3s-restarts'
+      | 'restarts'
+      | 'unknown'
+      | 'left-out'
   })[]
+  /** The applications, or else the namespaces, that are down while a node reboots, because their pods cannot move. */
+  readonly pauses: readonly { readonly application: string; readonly node: string }[]
 }
 
 /** What a support bundle contains. */

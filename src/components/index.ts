@@ -1,3 +1,4 @@
+import { createMachinePorts, type MachinePorts } from './machine.ts'
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -158,6 +159,8 @@ export interface Components {
   readonly apiAddress: ApiAddress | undefined
   /** Left out: this machine has no LAN to offer Services to. */
   readonly servicePorts?: ServicePorts
+  /** Left out: there is no hardware. */
+  readonly machine?: MachinePorts
   readonly notifier: ServiceNotifier
   readonly self: NodeId
   readonly facts: NodeFacts
@@ -435,6 +438,7 @@ export async function createComponents(init: ComponentsInit): Promise<Components
         { services, exec: runProgram },
         { config, root, networkId: keys.networkId, self },
       ),
+      machine: createMachinePorts(root, config),
       notifier: createServiceNotifier(),
       self,
       facts,

@@ -1,3 +1,4 @@
+import { StagedChange } from '../os/boot/staged-change.ts'
 import { join } from 'node:path'
 import type { Release, ShownSystem } from '../core/model/rollout.ts'
 import type { Installations, PrepareWork } from '../core/ports.ts'
@@ -69,14 +70,17 @@ export async function createInstallations({
   const config = configPartOfMachine(root, look, installer)
   const chunkSource = new ChunkSource(installer, root)
   const restart = new MachineReboot(installer.run, root)
+  const reload = new StagedChange(root, installer.run, look)
   // The previous agent process may have exited in the middle of a reboot.
   if (await restart.isUnderWay()) void restart.perform()
+  else await reload.resume().catch(() => undefined)
   return {
     ...releasesOfMachine({
       image: imagePartOfMachine(root, { write, look, say }, installer),
       config,
       isOnTrial: () => isOnTrial(root, installer),
       restart,
+      reload,
       restarted: installer.openText(join(root, systemPaths.config, configPaths.restarted)),
       say,
     }),

@@ -25,6 +25,10 @@ export interface AgentConfig {
   readonly voucher: string | undefined
   /** May contain a template (see `renderTemplate`). Undefined: keep the machine's own name. */
   readonly hostname: string | undefined
+  /** Of the Kubernetes Node. */
+  readonly labels?: Readonly<Record<string, string>>
+  /** Where a person finds the machine. */
+  readonly location?: string
   /** Failure domain; empty: none. */
   readonly zone: string
   /** Roles that this machine may have. */

@@ -15,6 +15,8 @@ import { defaults } from './defaults.ts'
 import { readK3sSpec } from './k3s-spec.ts'
 import { readKairos } from './kairos.ts'
 import type { KairosReading } from './kairos.ts'
+import { labelsFault } from './kubelet-values.ts'
+import { checkLan, readLan } from './lan.ts'
 import { checkNetworks } from './networks.ts'
 import { peerMultiaddr } from './peers.ts'
 import { readPublicDht } from './public-dht.ts'
@@ -51,6 +53,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     addresses: { ipv4: own.addresses?.ipv4 ?? defaultSpec.addresses.ipv4 },
     k3s: k3s.spec,
     timers: readTimers(own.timers, statements),
+    ...(own.lan && { lan: readLan(own.lan) }),
   }
   checkNetworks(
     spec,
@@ -62,6 +65,7 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     statements,
   )
   checkApiAddress(apiAddress, spec, statements)
+  checkLan(spec, [own.address, apiAddress.config?.address], statements)
   checkBounds(spec, own.zone, statements)
   const listen = {
     port: own.listen?.port ?? defaults.port,
@@ -75,6 +79,8 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
     admission: own.admission ?? (own.voucher === undefined ? 'open' : 'voucher'),
     voucher: own.voucher,
     hostname: readHostname(root, statements),
+    ...readLabels(root, statements),
+    ...(root.location === undefined ? {} : { location: root.location }),
     zone: own.zone ?? '',
     ...readRoles(own, kairos, statements),
     ...(own.stretch === true ? { mayStretch: true } : {}),
@@ -132,7 +138,9 @@ export function assemble(root: RootBlock, statements: Statements, reader: Reader
 function checkBounds(spec: ClusterSpec, zone: string | undefined, statements: Statements): void {
   if ((zone ?? '').length > zoneMax) statements.error('muster.zone', `is longer than ${zoneMax} characters`)
   try {
-    specCodec.read(spec, '')
+    // `checkLan` has better words for its part.
+    const { lan: _, ...rest } = spec
+    specCodec.read(rest, '')
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
     const key = error.path.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
@@ -292,6 +300,17 @@ function readExternalIp(addresses: string | undefined, statements: Statements): 
     statements.error('muster.k3s.external_ip', 'must be an IP address, or two separated by a comma')
   }
   return addresses ?? ''
+}
+
+function readLabels({ labels }: RootBlock, { report, keyAt }: Statements): Pick<AgentConfig, 'labels'> {
+  const entries = Object.entries(labels ?? {}).map(([key, value]) => [key, String(value)] as const)
+  for (const [key, value] of entries) {
+    const fault = labelsFault(`${key}=${value}`.replaceAll(/[,\s]/g, '?'))
+    const isOwn = /^(muster\/|kubernetes\.io\/(hostname|os|arch)$)/.test(key)
+    const message = isOwn ? 'is set by muster or the kubelet' : 'is no label that a node may give itself'
+    if (fault ?? isOwn) report.error(keyAt(['labels', key]), `labels.${key}`, message, fault?.suggestion)
+  }
+  return entries.length === 0 ? {} : { labels: Object.fromEntries(entries) }
 }
 
 function readHostname({ hostname }: RootBlock, statements: Statements): string | undefined {

@@ -66,12 +66,16 @@ export type ConfigAge = 'new' | 'in-use'
 /** A report over these files (path to text). */
 export function createReport(texts: ReadonlyMap<string, string>, age: ConfigAge = 'new'): Report {
   const entries: Entry[] = []
-  const secrets = new Set<string>()
+  const [seen, secrets] = [new Set<string>(), new Set<string>()]
   const lines = new Map([...texts].map(([file, text]) => [file, text.split(/\r?\n/)]))
   const order = new Map([...texts.keys()].map((file, index) => [file, index]))
 
   function add(severity: Diagnostic['severity']): Report['error'] {
     return (position, path, message, suggestion) => {
+      // A file with rules is checked once for each, and a rule's keys both in the rule and where they take effect.
+      const id = JSON.stringify([position, severity, message, path.replace(/^machines\.\d+\./, '')])
+      if (seen.has(id)) return
+      seen.add(id)
       entries.push({ severity, position, path, message, suggestion })
     }
   }

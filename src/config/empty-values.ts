@@ -46,6 +46,7 @@ const guards: readonly Guard[] = [
     omitted: 'bootstrap as the token says, or not at all',
     unless: ['expect', 'voters', 'single', 'auto'].map((key) => `muster.bootstrap.${key}`),
   },
+  { keys: /^machines\.\d+\.match(\.\w+)?$/, omitted: 'match by the other keys' },
   { keys: /^muster\.roles$/, omitted: 'allow any role', unless: ['p2p.role'] },
   { keys: /^muster\.k3s\.api_from$/, omitted: 'let any address reach the API' },
   {

@@ -143,7 +143,7 @@ function usableFlags(base: string, args: readonly string[], statements: Statemen
       statements.error(
         path,
         '`--node-external-ip` is a per-node setting, but these flags apply to every node',
-        "Set `muster.k3s.external_ip` in that node's own file.",
+        'Set `muster.k3s.external_ip` in a rule under `machines:`.',
       )
       return false
     }

@@ -115,6 +115,9 @@ const always: ReadonlySet<string> = new Set([
   'kubevip',
   'name',
   'hostname',
+  'labels',
+  'location',
+  'machines',
 ])
 
 /** Top-level keys that only a machine with muster's image applies. */

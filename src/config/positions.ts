@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { LineCounter, isAlias, isMap, isScalar, isSeq, parseDocument, visit } from 'yaml'
 import type { Alias, Document, Node, Pair, Scalar, YAMLMap } from 'yaml'
 import type { Exposure } from '../system/files.ts'
+import type { Hardware } from '../system/hardware.ts'
 import { lostCharacter, type SavedText } from '../system/saved-text.ts'
 import type { Position, Report } from './diagnostics.ts'
 import { withoutSecretsInLine } from './secrets.ts'
@@ -45,6 +46,8 @@ export interface ConfigSource extends SavedText {
   readonly path: string
   /** Undefined: only the owner can read the file. */
   readonly exposure?: Exposure | undefined
+  /** The machine that reads it. Without one, no rule under `machines:` applies. */
+  readonly hardware?: (stateDirectory: string) => Hardware
 }
 
 /** Largest file that is read. Cloud-config travels in user-data, which providers limit to 16 to 64 KiB. */
@@ -294,6 +297,8 @@ export const variableMaps: readonly string[] = [
   'env',
   'environment',
   'grub_options',
+  'labels',
+  'match',
   'sysctl',
   'systemd_firstboot',
   'timesyncd',

@@ -11,7 +11,9 @@ const ofDisk = 'min_size max_size model serial path'
 
 /** Names, addresses, paths, sizes and times. `*` is any one key, and the positions in lists are left out. */
 const publicTexts: readonly (readonly string[])[] = [
-  ...'name hostname fqdn timezone locale ssh_authorized_keys wifi.ssid wifi.country arch'.split(' '),
+  ...'name hostname location labels.* match.* fqdn timezone locale ssh_authorized_keys wifi.ssid wifi.country arch'.split(
+    ' ',
+  ),
   ...below('users', ofUser),
   ...below('write_files', ofFile),
   ...below('kubevip', 'eip interface version'),
@@ -19,7 +21,7 @@ const publicTexts: readonly (readonly string[])[] = [
     'muster',
     `token_file bootstrap.voters bootstrap.delay bootstrap.until address address_interface mdns_name addresses.ipv4 peers zone
     discovery.dht_bootstrap discovery.relays listen.announce relay.rate transfer.rate metrics.listen timers.*
-    state_directory socket alerts.after alerts.heartbeat_interval`,
+    lan.addresses lan.gateway lan.dns state_directory socket alerts.after alerts.heartbeat_interval`,
   ),
   ...below(
     'muster.k3s',
@@ -52,6 +54,7 @@ const urlWithPath = /:\/\/[^/\s]*\/\S/
 
 export function isPublicValue(path: readonly (string | number)[], value: unknown): boolean {
   if (value === null || typeof value === 'boolean') return true
+  if (path[0] === 'machines' && path.length > 2) return isPublicValue(path.slice(2), value)
   const keys = path.filter((step) => typeof step === 'string')
   const isListed = publicTexts.some(
     (listed) => listed.length === keys.length && listed.every((key, at) => key === '*' || key === keys[at]),

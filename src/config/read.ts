@@ -1,7 +1,10 @@
+import type { Hardware } from '../system/hardware.ts'
 import type { AgentConfig } from './agent-config.ts'
 import { assemble } from './assemble.ts'
 import { withoutBundleSettings } from './bundles.ts'
+import { checkRules } from './check-rules.ts'
 import { fromCloudInit } from './cloud-init.ts'
+import { defaults } from './defaults.ts'
 import { createReport } from './diagnostics.ts'
 import type { ConfigAge, Diagnostic, Position, Report, RuleViolation } from './diagnostics.ts'
 import { checkEmptyValues } from './empty-values.ts'
@@ -9,6 +12,14 @@ import { warnOfExposure } from './exposure.ts'
 import { reportIssues, withoutRefused, withWrittenTexts } from './issues.ts'
 import { writtenFlags } from './k3s-args.ts'
 import type { WrittenFlag } from './k3s-args.ts'
+import {
+  isMatch,
+  type MachineRule,
+  outcomeOf,
+  type RuleOutcome,
+  rulesOf,
+  withRules,
+} from './machine-rules.ts'
 import type { Reader } from './machine.ts'
 import { mergeLocated, originsOf, withoutEmptyTexts } from './merge.ts'
 import { warnOfTypographicQuotes } from './typographic-quotes.ts'
@@ -23,7 +34,7 @@ import type { Statements } from './statements.ts'
 import { withUsualSpellings } from './spellings.ts'
 
 /** Zod would generate code for each schema, which pays only for many documents. */
-const once = { jitless: true }
+const parsedOnce = { jitless: true }
 
 /** The result of reading a configuration. */
 export interface ConfigReading {
@@ -33,6 +44,8 @@ export interface ConfigReading {
   readonly diagnostics: readonly Diagnostic[]
   /** The dotted key of every value in the files, and the position that it comes from. */
   readonly origins: ReadonlyMap<string, Position>
+  /** Left out if there are no rules under `machines:`. */
+  readonly rules?: RuleOutcome
 }
 
 /** An extra check by whatever applies a configuration, such as the installer. It only sees the well-formed part. */
@@ -73,6 +86,71 @@ export function readConfig(
   refuseTwoTokens(files, report)
   warnOfExposure(sources, files, report)
 
+  const all = files.flatMap(rulesOf)
+  checkRules(all, report)
+  const interpret = (matched: readonly MachineRule[], to = report): Interpretation => {
+    const [own, applied] = [new Set(files), withRules(files, matched)]
+    const cleaned = applied.map((file) =>
+      own.has(file) ? file : withUsualSpellings(withoutEmptyTexts(file), report),
+    )
+    return interpretFiles(cleaned, { sources, reader, rules, report: to })
+  }
+  const hardware = all.length === 0 ? undefined : hardwareOf(sources, files, reader)
+  const matched = all.filter(({ match }) => hardware !== undefined && isMatch(match, hardware))
+  const { config, root } = interpret(matched)
+  // Any rule may meet its machine later, when there is no person to correct it.
+  if (age === 'new' && hardware === undefined) {
+    const general = report.finish()
+    for (const rule of all) interpret([rule], withoutRepeats(report, general))
+  }
+  const diagnostics = report.finish()
+  const failed = diagnostics.some(({ severity }) => severity === 'error')
+  return {
+    ...(config === undefined || failed ? {} : { config }),
+    diagnostics,
+    origins: originsOf(root),
+    ...(all.length > 0 && { rules: outcomeOf(files, all, matched) }),
+  }
+}
+
+/** A rule moves the place of a key that it adds to, so what is wrong without any rule would seem to be its fault too. */
+function withoutRepeats(report: Report, known: readonly Diagnostic[]): Report {
+  const once =
+    (add: Report['error']): Report['error'] =>
+    (at, path, message, suggestion) => {
+      if (!known.some((each) => each.path === path && each.message === message))
+        add(at, path, message, suggestion)
+    }
+  const { error, warning, refuse } = report
+  return { ...report, error: once(error), warning: once(warning), refuse: once(refuse) }
+}
+
+function hardwareOf(
+  sources: readonly ConfigSource[],
+  files: readonly LocatedMap[],
+  reader: Reader,
+): Hardware | undefined {
+  const written = files.flatMap((file) => locatedAt(file, ['muster', 'state_directory']) ?? []).at(-1)
+  const directory = reader === 'agent' && written?.kind === 'scalar' ? written.text : defaults.stateDirectory
+  return sources.find(({ hardware }) => hardware !== undefined)?.hardware?.(directory)
+}
+
+interface Interpretation {
+  readonly config: AgentConfig | undefined
+  readonly root: LocatedMap
+}
+
+interface Reading {
+  readonly sources: readonly ConfigSource[]
+  readonly reader: Reader
+  readonly rules: readonly Rule[]
+  readonly report: Report
+}
+
+function interpretFiles(
+  files: readonly LocatedMap[],
+  { sources, reader, rules, report }: Reading,
+): Interpretation {
   const empty: LocatedMap = {
     kind: 'map',
     at: { file: sources[0]?.path ?? '', line: 1, column: 1 },
@@ -98,9 +176,7 @@ export function readConfig(
     }
     return assembled
   })
-  const diagnostics = report.finish()
-  const failed = diagnostics.some(({ severity }) => severity === 'error')
-  return { ...(config === undefined || failed ? {} : { config }), diagnostics, origins: originsOf(root) }
+  return { config, root }
 }
 
 /** Position of a line of a literal block (`|`). Undefined for other values, whose lines are not those of the file. */
@@ -123,11 +199,11 @@ function check(
   interpret: (block: RootBlock) => AgentConfig,
 ): AgentConfig | undefined {
   let plain = toPlain(root)
-  let first = rootSchema.safeParse(plain, once)
+  let first = rootSchema.safeParse(plain, parsedOnce)
   const written = first.success ? undefined : withWrittenTexts(plain, first.error.issues, root)
   if (written !== undefined) {
     plain = written
-    first = rootSchema.safeParse(plain, once)
+    first = rootSchema.safeParse(plain, parsedOnce)
   }
   if (first.success) return interpret(first.data)
   reportIssues(first.error.issues, root, plain, report)
@@ -135,7 +211,7 @@ function check(
   // something else can be incomplete: it is removed too, without a report.
   let remaining = withoutRefused(plain, first.error.issues)
   for (let round = 0; round < pruneRoundsMax; round++) {
-    const next = rootSchema.safeParse(remaining, once)
+    const next = rootSchema.safeParse(remaining, parsedOnce)
     if (next.success) {
       interpret(next.data)
       return undefined

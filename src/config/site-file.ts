@@ -1,7 +1,5 @@
 import { isObject } from '../core/model/json.ts'
-import type { AgentConfig } from './agent-config.ts'
 import { createReport } from './diagnostics.ts'
-import type { Reader } from './machine.ts'
 import type { ConfigSource } from './positions.ts'
 import { locate, locatedAt, toPlain } from './positions.ts'
 import { tokenKeys } from './read.ts'
@@ -101,7 +99,7 @@ function isSame(one: unknown, other: unknown): boolean {
   return JSON.stringify(one) === JSON.stringify(other)
 }
 
-/** Per-node keys. Rolled out to all nodes, they would give every node the same name, zone or role. */
+/** Outside a rule under `machines:`, these would give every node the same name, zone or role. */
 const perNodeKeys: readonly string[] = [
   'hostname',
   'fqdn',
@@ -140,33 +138,4 @@ export function isStaticAddress(file: string): boolean {
   const matchesByName = /^\s*(?:Name=(?:.*\s)?(?:e[mnt*]|\*)|Type=ether)/m.test(file)
   const matchesOneMachine = /^\s*(?:PermanentMACAddress|MACAddress|Host)=/m.test(file)
   return matchesByName && !matchesOneMachine && /^\s*Address=/m.test(file)
-}
-
-/**
- * Whether two configurations are equivalent for an installed node that is already in a cluster. Settings used only at
- * bootstrap or install may differ, and so may the token, as long as it belongs to the same network.
- */
-export function isSameForMember(before: AgentConfig, after: AgentConfig, reader: Reader): boolean {
-  const effective = ({ machine, ...config }: AgentConfig): object => {
-    const { install, ...others } = machine
-    const mounts = ['bind_mounts', 'ephemeral_mounts', 'data_disks', 'extra-dirs-rootfs'].map(
-      (key) => install?.[key],
-    )
-    const unused = {
-      token: 0,
-      admission: 0,
-      voucher: 0,
-      spec: 0,
-      bootstrap: 0,
-      bootstrapDelayMs: 0,
-      saidBy: 0,
-    }
-    return {
-      ...config,
-      ...unused,
-      bootstrapUntil: undefined,
-      machine: reader === 'machine' ? { ...others, mounts } : 0,
-    }
-  }
-  return isSame(effective(before), effective(after))
 }

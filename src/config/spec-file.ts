@@ -22,6 +22,7 @@ function placesOf({
   controlPlane,
   k3s,
   timers,
+  lan,
 }: ClusterSpec): readonly (readonly [string, string, Written])[] {
   return [
     ['controlPlane', 'muster.control_plane', String(controlPlane)],
@@ -30,6 +31,12 @@ function placesOf({
     ['k3s.tlsSan', 'muster.k3s.tls_san', k3s.tlsSan],
     ['k3s.serverArgs', 'muster.k3s.server_args', flagsOf(k3s.serverArgs)],
     ['k3s.agentArgs', 'muster.k3s.agent_args', flagsOf(k3s.agentArgs)],
+    ...Object.entries(lan ?? {})
+      .filter(([, value]) => value !== '')
+      .map(
+        ([key, value]) =>
+          [`lan.${key}`, `muster.lan.${key}`, key === 'prefix' ? String(value) : (value as Written)] as const,
+      ),
     ...Object.entries(timerFields).map(
       ([key, field]) => [`timers.${field}`, `muster.timers.${key}`, durationText(timers[field])] as const,
     ),
@@ -41,7 +48,9 @@ export function fileSettingsOf(
   spec: ClusterSpec,
   keys: readonly string[],
 ): Readonly<Record<string, Written>> {
-  const places = placesOf(spec).filter(([own]) => keys.some((key) => `${key}.`.startsWith(`${own}.`)))
+  const places = placesOf(spec).filter(([own]) =>
+    keys.some((key) => `${key}.`.startsWith(`${own}.`) || own.startsWith(`${key}.`)),
+  )
   return Object.fromEntries(places.map(([, key, value]) => [key, value]))
 }
 

@@ -5,6 +5,7 @@ import type { K3sObservation, K3sStepResult, K3sUnseen } from './k3s/types.ts'
 import type { ShownChannel, SignedRelease } from './model/channel.ts'
 import type { NodeId } from './model/ids.ts'
 import type { SystemReport } from './model/rollout.ts'
+import type { ShownMachine } from './model/shown-machine.ts'
 import type { SignedStatement } from './model/statement.ts'
 
 /** A request that came in over the agent's own API. */
@@ -57,6 +58,8 @@ export type Input =
   | { readonly kind: 'channel'; readonly report: ChannelReport }
   /** What this node's record is to show of its backups. */
   | { readonly kind: 'backups'; readonly shown: ShownBackups }
+  /** What this node's record is to show of its machine. */
+  | { readonly kind: 'machine'; readonly shown: ShownMachine }
   /** Live peers to which this node has had no link for too long. Its record shows them to the others. */
   | { readonly kind: 'unreached'; readonly peers: readonly NodeId[] }
   /** The machine's clock was set: seconds since 1970. */

@@ -9,6 +9,7 @@ import { historyOf } from './model/epoch.ts'
 import { type Instant, type NodeId, shortId } from './model/ids.ts'
 import type { MembershipMessage, Message, StatementMessage } from './model/message.ts'
 import { withUnreached } from './model/paths.ts'
+import { withMachine } from './model/shown-machine.ts'
 import type { CertifiedPlan } from './model/plan.ts'
 import { Random } from './model/random.ts'
 import { isHeaderRequest } from './planner/epoch.ts'
@@ -271,6 +272,11 @@ export class ClusterNode {
       case 'backups':
         return this.#membership.update(
           { specKeys: withBackups(this.#membership.own().record.specKeys, input.shown) },
+          now,
+        )
+      case 'machine':
+        return this.#membership.update(
+          { specKeys: withMachine(this.#membership.own().record.specKeys, input.shown) },
           now,
         )
       case 'unreached':

@@ -1,7 +1,7 @@
 import type { Hash, NodeId } from './model/ids.ts'
 import type { Message } from './model/message.ts'
 import type { DiscoveredVia, LinkPath, PeerAddress, RefusalCode } from './model/peer.ts'
-import type { ReleaseState, ShownSystem, SystemIntent, SystemReport } from './model/rollout.ts'
+import type { ReleaseState, ShownSystem, SystemIntent, SystemReport, RolloutAction } from './model/rollout.ts'
 import type { OverlayIntent, OverlayState } from './overlay/intent.ts'
 import type { DataOrigin, K3sObservation, K3sSecrets, K3sStep, K3sStepResult } from './k3s/types.ts'
 
@@ -381,8 +381,8 @@ export interface PrepareWork {
 export interface Installations {
   /** What is running, for this node's record, so that the operator sees what a rollout replaces. Optional. */
   running?(): Promise<ShownSystem | undefined>
-  /** `restart` starts the agent alone, so that the node need not be drained. Left out: the machine restarts. */
-  readonly keepsPods?: true
+  /** What the prepared releases need. Left out: a reboot. */
+  actionOf?(releases: Releases): Promise<RolloutAction>
   /**
    * The machine's progress with these releases. Whatever is asked for, it reports `trial` from the start of `restart`
    * until the last boot has passed its health check: until then the machine may reboot on its own, and others must not.
@@ -393,8 +393,8 @@ export interface Installations {
    * cannot have them.
    */
   prepare(releases: Releases, work: PrepareWork): Promise<void>
-  /** Makes the prepared releases boot next, on trial, and reboots. Rejects only if the boot order is unchanged. */
-  restart(releases: Releases): Promise<void>
+  /** Begins the trial of the prepared releases, by default with a reboot. Rejects only if nothing has changed. */
+  restart(releases: Releases, action?: RolloutAction): Promise<void>
   /** A chunk that this machine has, from the running or a prepared release. */
   readChunk(chunk: Hash): Promise<Uint8Array | undefined>
 }

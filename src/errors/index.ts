@@ -75,12 +75,12 @@ const catalogue = {
   },
   ERR_CONFIG_RELEASE: {
     message: 'This node cannot use the configuration that is being rolled out: {detail}.',
-    hint: 'Roll out a corrected one with `muster config apply`. Per-node settings are in /config/cloud-config, or in /etc/muster on machines that do not run a muster image.',
+    hint: 'Roll out a corrected one with `muster config apply`. If the node has files of its own, `muster config import` takes them into site.yaml.',
     exitCode: 4,
   },
   ERR_SITE_CONFIG: {
     message: 'This configuration cannot be rolled out to the whole site: {detail}.',
-    hint: 'Put per-node settings in a separate file on that node: in /config/cloud-config, or in /etc/muster if it does not run a muster image. No rollout was started.',
+    hint: 'Settings for some of the nodes belong in a rule under `machines:`; see docs/guides/unlike-machines.md. No rollout was started.',
     exitCode: 4,
   },
   ERR_SCENARIO_INVALID: {

@@ -1,5 +1,5 @@
-/** One LAN for all hosts: with a default route (that leads nowhere), with addresses only, or with IPv6 only. */
-export type LanMode = 'default-route' | 'no-route' | 'ipv6-only'
+/** One LAN for all hosts: with a default route (that leads nowhere), with addresses only, with IPv6 only, or without DHCP. */
+export type LanMode = 'default-route' | 'no-route' | 'ipv6-only' | 'link-local'
 
 /** Networks in which each host has a place of its own, behind a router of this kind (places.ts). */
 export const placesModes = ['nat', 'symmetric-nat', 'cloud', 'no-udp'] as const

@@ -161,6 +161,8 @@ echo 0 > /proc/sys/net/ipv6/conf/${hostDevice}/accept_dad`,
 
 /** How a host is connected in a lab with one LAN. */
 export function wiringOnLan(index: number, network: NetworkMode): Wiring {
+  if (network === 'link-local')
+    return { bridge: bridgeDevice, setup: [`addr add 169.254.77.${index}/16 scope link dev ${hostDevice}`] }
   const lines: string[] = []
   if (network !== 'ipv6-only') lines.push(`addr add ${address4Of(index)}/24 dev ${hostDevice}`)
   lines.push(`addr add ${address6Of(index)}/64 dev ${hostDevice} nodad`)

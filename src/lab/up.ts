@@ -234,6 +234,7 @@ function toolsFor(options: LabOptions, runsPods: boolean): ToolName[] {
   const tools: ToolName[] = ['unshare', 'ip', 'nft', 'ping']
   if (options.places !== undefined || runsPods) tools.push('conntrack')
   if (options.rehearsal !== undefined) tools.push('systemd-nspawn', 'mcopy', 'mkfs.vfat', 'mke2fs')
+  if (options.image !== undefined && /\blan:/.test(options.config ?? '')) tools.push('busybox')
   if (options.k3s === undefined) tools.push('etcd', 'etcdctl', 'openssl')
   if (/\b(api_address|eip):|^ {2}address:/m.test(options.config ?? '')) tools.push('keepalived')
   return tools

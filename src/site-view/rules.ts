@@ -12,7 +12,7 @@ export interface Rule<Reason extends string = string> {
   readonly local?: readonly Reason[]
   /** Reasons that need nobody, or that another alert covers. */
   readonly except?: readonly Reason[]
-  /** Reasons that stop an application until the operator acts. Their alert does not wait for `alerts.after`, and a lost quorum does not hide it. */
+  /** Reasons that stop an application or endanger its data until the operator acts. Their alert does not wait for `alerts.after`, and a lost quorum does not hide it. */
   readonly urgent?: readonly Reason[]
   /** It also follows from a lost quorum, or from the reboot of another node. */
   readonly isSymptom?: true
@@ -60,6 +60,10 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   K3sDiskSpace: critical('DiskFull', 'node'),
   StateWritable: critical('StateNotWritable', 'node'),
   DiskEncrypted: warning('DiskNotProtected', 'node'),
+  DiskHealthy: { ...warning('DiskFailing', 'node'), except: ['Worn'], urgent: ['Failing'] },
+  DiskFast: warning('DiskSlow', 'node'),
+  LanAddress: warning('LanAddressFailed', 'node'),
+  RulesApplied: { ...warning('RulesWrong', 'site'), except: ['Unmatched'] },
   ClockAgreed: warning('ClockWrong', 'node'),
   CertificatesValid: warning('CertificateProblem', 'node'),
   OverlayReady: warning('OverlayBroken', 'node'),

@@ -34,7 +34,7 @@ describe('completion', () => {
     ['muster status --w', ['--watch']],
     [
       'muster lab up --network ',
-      ['default-route', 'ipv6-only', 'no-route', 'nat', 'symmetric-nat', 'cloud', 'no-udp'],
+      ['default-route', 'ipv6-only', 'link-local', 'no-route', 'nat', 'symmetric-nat', 'cloud', 'no-udp'],
     ],
     ['muster completion ', ['bash', 'fish', 'zsh']],
     ['muster config validate ', ['']],

@@ -1,4 +1,4 @@
-// Changes every key of the schema in turn on a running site. Each must take effect, or be named.
+// Changes every key of the schema in turn on a running site. Each must take effect, or be named, and has its class.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -8,7 +8,7 @@ import { fileWithSettings, settingsToApply, specInFile } from '../../src/client/
 import { specChanges } from '../../src/client/spec-changes.ts'
 import { validateConfig } from '../../src/client/validate-config.ts'
 import { newVoucher } from '../../src/components/vouchers.ts'
-import { configSchema } from '../../src/config/index.ts'
+import { actionFor, type ChangeAction, configSchema, readConfig } from '../../src/config/index.ts'
 import type { JsonSchema } from '../../src/config/json-schema.ts'
 import { fieldsOf } from '../../src/core/model/json.ts'
 import { sameData } from '../../src/core/model/same-data.ts'
@@ -37,6 +37,8 @@ const neighbours: Readonly<Record<string, unknown>> = {
       secret_access_key: 'b',
     },
   },
+  'muster.lan.': { 'muster.lan.addresses': '192.0.2.21-192.0.2.29' },
+  'machines.': { 'machines.0': { match: { arch: 'arm64' }, location: 'here' } },
   'kubevip.': { 'kubevip.eip': '192.0.2.11' },
   'install.registry-auth.username': { 'install.registry-auth': { username: 'a', password: 'b' } },
   'install.registry-auth.password': { 'install.registry-auth': { username: 'a', password: 'b' } },
@@ -66,6 +68,7 @@ const values: Readonly<Record<string, unknown>> = {
   'muster.backup.offsite_interval': '2h',
   'install.registry-auth.auth': btoa('a:b'),
   'upgrade.registry-auth.auth': btoa('a:b'),
+  'muster.lan.prefix': 23,
   'muster.roles': ['worker'],
   'muster.timers.probe_timeout': '400ms',
 }
@@ -73,8 +76,8 @@ const values: Readonly<Record<string, unknown>> = {
 /** They are read before a machine has joined, so a running site has no use for them, and its next machine has. */
 const forNewMachines = /^(install\.|muster\.(bootstrap\.|voucher$)|p2p\.minimum_nodes$)/
 
-/** k0s is refused once it is switched on, and `name` only describes the file. */
-const withoutMeaning = /^(k0s(-worker)?\.|name$)/
+/** k0s is refused once it is switched on, `name` only describes the file, and a rule has no settings but the other keys. */
+const withoutMeaning = /^(k0s(-worker)?\.|name$|machines\.)/
 
 function keysOf(schema: JsonSchema, path = ''): readonly (readonly [string, JsonSchema])[] {
   const { properties, items, additionalProperties: each } = schema
@@ -122,7 +125,7 @@ function textOf(settings: object): string {
   return `#cloud-config\n${JSON.stringify(tree)}\n`
 }
 
-type Fate = 'nodes' | 'spec' | 'refused' | 'named' | 'invalid' | 'nothing'
+type Fate = ChangeAction | 'spec' | 'refused' | 'named' | 'invalid'
 
 /** What becomes of a key, with the first of its values that does anything. */
 function fateOf(key: string, schema: JsonSchema): { readonly fate: Fate; readonly text: string } {
@@ -137,9 +140,11 @@ function fateOf(key: string, schema: JsonSchema): { readonly fate: Fate; readonl
     if (config === undefined) return 'invalid'
     try {
       const cluster = { text: before, spec: { networkId: networkOf(token)!, spec }, level: 6 }
-      const { restartsMachines } = assessSiteConfig(text, cluster)
+      assessSiteConfig(text, cluster)
       if (settingsToApply(text, { text: before, spec, admission: 'open' }, {}).length > 0) return 'spec'
-      if (restartsMachines) return 'nodes'
+      const earlier = readConfig([{ path: '', text: before }], 'machine').config
+      const action = earlier ? actionFor(earlier, config, 'machine') : 'reboot'
+      if (action !== 'nothing') return action
     } catch (error) {
       // The refusal has the key as a file or as the spec spells it.
       const words = messageOf(error).replaceAll(/[_-]/g, '').toLowerCase()
@@ -175,6 +180,14 @@ it('no key is ignored in silence', () => {
   expect(keysWith('nothing').filter((key) => !forNewMachines.test(key) && !withoutMeaning.test(key))).toEqual(
     [],
   )
+})
+
+it('each key applies live, at a reboot, or at an installation', async () => {
+  const classes = { nothing: 'at an installation, or never', spec: 'live, as a cluster setting' }
+  const lines = fates.map(
+    ({ key, fate }) => `${key}: ${fate in classes ? classes[fate as keyof typeof classes] : fate}\n`,
+  )
+  await expect(lines.join('')).toMatchFileSnapshot('../fixtures/classes-of-keys.txt')
 })
 
 it("each of muster's own keys was tried with a valid value", () => {

@@ -2,7 +2,7 @@
 // one machine, and whether a machine has to start again for it.
 import { expect, it } from 'vitest'
 import type { AgentConfig } from '../../src/config/index.ts'
-import { isSameForMember, machineKeysChanged, readConfig, siteChanges } from '../../src/config/index.ts'
+import { actionFor, machineKeysChanged, readConfig, siteChanges } from '../../src/config/index.ts'
 
 const before = `
 muster:
@@ -70,14 +70,34 @@ it.each<readonly [string, string, readonly string[]]>([
 
 const config = (text: string): AgentConfig => readConfig([{ path: 'site.yaml', text }], 'machine').config!
 
-it.each<readonly [string, boolean, boolean]>([
-  ['muster: {control_plane: 5, timers: {dead_after: 1m}, bootstrap: {expect: 3}}', true, true],
-  ['install: {device: /dev/sda}', true, true],
-  ['install: {bind_mounts: [/opt/a]}', false, true],
-  ['runcmd: [date]', false, true],
-  ['muster: {log_level: debug}', false, false],
-  ['muster: {k3s: {api_from: [members]}}', false, false],
-])('%s is the same as nothing for a machine: %s, and for an agent alone: %s', (text, machine, agent) => {
-  expect(isSameForMember(config('{}'), config(text), 'machine')).toBe(machine)
-  expect(isSameForMember(config('{}'), config(text), 'agent')).toBe(agent)
+const file = (path: string, more = ''): string => `{path: ${path}, content: a${more}}`
+const registries = "{path: /etc/rancher/k3s/registries.yaml, content: 'ca_file: /etc/ssl/own.pem'}"
+const two = 'users: [{name: ann}, {name: bob}]'
+
+it.each([
+  [
+    '{}',
+    'muster: {control_plane: 5, timers: {dead_after: 1m}, bootstrap: {expect: 3}}',
+    'nothing',
+    'nothing',
+  ],
+  ['{}', 'install: {device: /dev/sda}', 'nothing', 'nothing'],
+  ['{}', 'install: {bind_mounts: [/opt/a]}', 'reboot', 'nothing'],
+  ['{}', 'muster: {k3s: {api_from: [members]}}', 'agent', 'agent'],
+  ['{}', 'muster: {roles: [witness]}', 'reboot', 'agent'],
+  ['{}', `write_files: [${file('/var/lib/rancher/k3s/server/manifests/a.yaml')}]`, 'agent', 'nothing'],
+  ['{}', `write_files: [${file('/var/lib/rancher/k3s/server/manifests/../token')}]`, 'reboot', 'nothing'],
+  ['{}', `write_files: [${registries}, ${file('/etc/ssl/own.pem')}]`, 'k3s', 'nothing'],
+  ['{}', `write_files: [${registries}, ${file('/etc/ssl/other.pem')}]`, 'reboot', 'nothing'],
+  ['{}', `write_files: [${file('/etc/rancher/k3s/registries.yaml', ', append: true')}]`, 'reboot', 'nothing'],
+  [two, 'users: [{name: bob}]', 'live', 'nothing'],
+  [two, 'users: [{name: bob, passwd: $6$a$b}]', 'agent', 'nothing'],
+  ...[
+    'runcmd: [usermod -aG video bob]',
+    'stages: {boot: [{authorized_keys: {bob: [github:bob]}}]}',
+    `write_files: [${file('/etc/bob', ', owner: bob')}]`,
+  ].map((more) => [`${two}\n${more}`, `users: [{name: bob}]\n${more}`, 'reboot', 'nothing']),
+])('from %s to %s, a machine needs: %s, and an agent alone: %s', (from, to, machine, agent) => {
+  expect(actionFor(config(from), config(to), 'machine')).toBe(machine)
+  expect(actionFor(config(from), config(to), 'agent')).toBe(agent)
 })

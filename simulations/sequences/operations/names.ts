@@ -105,7 +105,7 @@ export const keySections = [
 /** Why the other commands are in no sequence. `*` stands for all subcommands. */
 export const leftOut: Readonly<Record<string, string>> = {
   'change the folder, or need Git or a real image: second-year.lab.ts':
-    'site accept, site convert, site upgrade, site forget-cluster',
+    'config import, site accept, site convert, site upgrade, site forget-cluster',
   'it only reads': `status, why, events, support, get *, plan explain, role list, netcheck, wait, kubeconfig, access,
     rollout status, spec show, spec diff, backup list, recovery-key, token show, config site, config show, netboot status,
     volume list, machine slots, machine status, machine disks, console, version, completion, app status, app diff,
@@ -116,9 +116,10 @@ export const leftOut: Readonly<Record<string, string>> = {
     config schema, token new, token inspect, key *, image *, relay key, app build, app secret`,
   'it is a service, not a request':
     'agent, forwarder, relay, netboot, machine serve-netboot, machine announce',
-  "it changes one machine's disks or boot, and nothing in the plan": `install, install confirm, upgrade, machine rollback, health, machine apply,
+  "it changes one machine's disks or boot, and nothing in the plan": `install, install confirm, upgrade, machine rollback, health, machine apply, machine reload,
     machine seal, machine forget-disk, machine erase-disk, machine setup-card, machine write-release, machine mount-disks, machine fetch-config`,
   'it calls a server outside, and changes nothing in the site': 'alerts test',
   'it reaches no site, only off-site targets and a registry: alerts.lab.ts': 'fleet *',
+  'it only makes a machine beep': 'node locate',
   'it is about a lab': 'lab *, vm *',
 }

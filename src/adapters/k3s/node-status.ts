@@ -19,7 +19,14 @@ export interface NodeEvent {
 
 type Stored = NodeCondition & { readonly lastTransitionTime?: string }
 
+/** Null removes a key. */
+type Changes = Readonly<Record<string, string | null>>
+type Metadata = { readonly [Kind in 'labels' | 'annotations']?: Changes }
+
 const prefix = 'Muster'
+
+/** Lists the labels from the configuration, so that only those are ever removed. */
+const configuredKey = 'muster/labels'
 
 /** What muster shows on Node objects. Each method returns false if it should be retried. */
 export class NodeStatus {
@@ -34,20 +41,31 @@ export class NodeStatus {
     node: string,
     labels: Readonly<Record<string, string>>,
     conditions: readonly NodeCondition[],
+    configured: Readonly<Record<string, string>> = {},
   ): Promise<boolean> {
-    return this.#update(node, labels, () =>
+    const wanted = (annotations: Changes | undefined): Metadata => {
+      const earlier = annotations?.[configuredKey]?.split(',') ?? []
+      return {
+        labels: { ...Object.fromEntries(earlier.map((key) => [key, null])), ...configured, ...labels },
+        annotations: { [configuredKey]: Object.keys(configured).join(',') || null },
+      }
+    }
+    return this.#update(node, wanted, () =>
       conditions.map((each) => ({ ...each, type: `${prefix}${each.type}` })),
     )
   }
 
   markUnknown(node: string): Promise<boolean> {
-    return this.#update(node, {}, (stored) =>
-      stored.map(({ type }) => ({
-        type,
-        status: 'Unknown',
-        reason: 'AgentOffline',
-        message: 'The muster agent is not responding.',
-      })),
+    return this.#update(
+      node,
+      () => ({}),
+      (stored) =>
+        stored.map(({ type }) => ({
+          type,
+          status: 'Unknown',
+          reason: 'AgentOffline',
+          message: 'The muster agent is not responding.',
+        })),
     )
   }
 
@@ -75,7 +93,7 @@ export class NodeStatus {
 
   async #update(
     node: string,
-    labels: Readonly<Record<string, string>>,
+    metadataFor: (annotations: Changes | undefined) => Metadata,
     next: (stored: readonly Stored[]) => readonly NodeCondition[],
   ): Promise<boolean> {
     const path = `/api/v1/nodes/${node}`
@@ -95,17 +113,20 @@ export class NodeStatus {
       .filter(({ type }) => !wanted.some((each) => each.type === type))
       .map(({ type }) => ({ type, $patch: 'delete' }))
     const conditions = [...changed, ...dropped]
-    if (
-      conditions.length === 0 &&
-      Object.entries(labels).every(([key, value]) => metadata.labels?.[key] === value)
-    )
-      return true
+    const all = metadataFor(metadata.annotations)
+    const changes = (['labels', 'annotations'] as const).flatMap((kind) => {
+      const differing = Object.entries(all[kind] ?? {}).filter(
+        ([key, value]) => (metadata[kind]?.[key] ?? null) !== value,
+      )
+      return differing.length === 0 ? [] : [[kind, Object.fromEntries(differing)] as const]
+    })
+    if (conditions.length === 0 && changes.length === 0) return true
     // A plain merge patch would replace the kubelet's conditions.
     const answer = await this.#api.askAsNode({
       path: `${path}/status`,
       method: 'PATCH',
       patch: 'strategic-merge-patch+json',
-      body: { metadata: { labels }, status: { conditions } },
+      body: { metadata: Object.fromEntries(changes), status: { conditions } },
     })
     return answer !== undefined && answer.status < 500
   }

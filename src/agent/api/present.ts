@@ -9,7 +9,7 @@ import { assignmentOf, changeOf } from '../../core/model/plan.ts'
 import type { OverlayPath, OverlayPeerState } from '../../core/overlay/intent.ts'
 import type { PeerStatus } from '../../core/ports.ts'
 import { anyLife } from '../../core/planner/deaths.ts'
-import { explain, explainPlace } from '../../core/planner/explain.ts'
+import { explain, explainMachine, explainPlace } from '../../core/planner/explain.ts'
 import { causeText } from '../../core/planner/sentences.ts'
 import { ownRollout } from '../../core/status/rollout-machine.ts'
 import type { NodeStatus } from '../../core/status/types.ts'
@@ -273,6 +273,7 @@ export function presentExplanation(view: NodeView, wanted: string): ExplainResou
     address6: assignment?.address6 ?? '',
     reasons: [
       ...explain(plan, nodeId),
+      ...explainMachine(view.membership, plan, nodeId),
       ...explainPlace(view.membership, plan, nodeId),
       ...removalOf(view, nodeId),
     ],

@@ -75,6 +75,7 @@ const readers: { readonly [R in Route as RequestOf<R> extends undefined ? never 
       z.strictObject({ cancel: z.boolean(), drainMs }),
       '{"cancel": false, "drainMs": 300000}',
     ),
+    'POST /v1/locate': json(z.strictObject({ seconds: z.int().min(0).max(255) }), '{"seconds": 60}'),
     'POST /v1/start': json(
       z.strictObject({
         without: z.array(z.string().regex(/^[1-9A-HJ-NP-Za-km-z]{32,64}$/)).max(charterListMax),

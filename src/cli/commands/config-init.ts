@@ -26,6 +26,12 @@ const spareMachines = 2
 /** The flags that describe a new site. */
 export const newSiteFlags: Readonly<Record<string, Flag>> = {
   machines: { type: 'string', value: 'N', summary: 'number of machines that bootstrap the cluster' },
+  witness: {
+    group: 'Installation',
+    type: 'string',
+    value: 'MEMORY',
+    summary: 'with --machines 2: a third machine with at most this much, such as 4GB, is the witness',
+  },
   join: {
     group: 'Installation',
     type: 'string',
@@ -160,12 +166,17 @@ export async function draftSite(invocation: Invocation, asker: Pick<Asker, 'ask'
   const relays = await relaysOf(flags)
   const answer = (flag: string, question: string, usual: string): Promise<string> =>
     asker.ask({ flag, question, usual })
-  const machines = wholeNumber(
+  const full = wholeNumber(
     'machines',
     await answer('machines', 'How many machines will bootstrap the cluster?', '3'),
     1,
     membersMax,
   )
+  if (full !== 2 && flags.isSet('witness')) throw usage('--witness needs --machines 2')
+  if (full === 2) terminal.stderr.write(twoMachines)
+  const witness = full === 2 ? await asker.ask(witnessQuestion) : 'none'
+  if (!witnessQuestion.form[0].test(witness)) throw usage(`--witness: answer ${witnessQuestion.form[1]}`)
+  const machines = witness === 'none' ? full : 3
   const join = wholeNumber(
     'join',
     flags.text('join') ?? String(machines + spareMachines),
@@ -203,6 +214,7 @@ export async function draftSite(invocation: Invocation, asker: Pick<Asker, 'ask'
   const text = siteText({
     name,
     machines,
+    witness,
     join,
     until,
     token,
@@ -222,6 +234,21 @@ export async function draftSite(invocation: Invocation, asker: Pick<Asker, 'ask'
 function refuseExisting(path: string): void {
   if (existsSync(path)) throw usage(`${path} already exists: move it, or choose another file name`)
 }
+
+const twoMachines = `Two machines are one server and one worker, because two servers would both stop when one fails.
+  If the worker fails, the site goes on.
+  If the server fails, running pods go on, but none starts or moves until it is back, or you run \`muster recover\`.
+With a small third machine as a witness, both are servers, and the site survives the loss of any one.
+--witness 4GB writes the rule for it: see docs/guides/nodes.md#two-machines-and-a-witness.
+`
+
+const witnessQuestion = {
+  flag: 'witness',
+  question: 'How much memory does the witness have, such as 4GB (the others need more), or `none`?',
+  usual: 'none',
+  isFollowUp: true,
+  form: [/^(none|[1-9]\d* ?GB)$/, 'with a size such as 4GB, or none'],
+} as const
 
 const eraseQuestion = {
   flag: 'erase',
@@ -250,6 +277,8 @@ async function alertLinesOf(asker: Pick<Asker, 'ask'>): Promise<string> {
 interface Site {
   readonly name: string
   readonly machines: number
+  /** Its memory, or `none`. */
+  readonly witness: string
   readonly join: number
   readonly until: Date
   readonly token: string
@@ -267,6 +296,7 @@ interface Site {
 function siteText({
   name,
   machines,
+  witness,
   join,
   until,
   token,
@@ -304,10 +334,16 @@ install:
   reboot: true
 ${install.filter(Boolean).join('')}
 `
+  const rules = `machines:   # docs/guides/unlike-machines.md
+  - name: witness
+    match: {max_memory: ${witness}}
+    muster: {roles: [witness]}
+
+`
   return `#cloud-config
 # Site "${name}". Use the same file on every machine. Anyone who has it can join, so keep it secret.
 # All settings: docs/reference/configuration.md
-${method === 'iso' ? system : ''}muster:
+${method === 'iso' ? system : ''}${witness === 'none' ? '' : rules}muster:
   # The shared network secret. The cluster bootstraps once ${machines === 1 ? 'one machine is' : `${machines} machines are`} up.
   token: ${token}
   # Lets ${join} machines join until ${until.toISOString().slice(0, 10)}. After that, use a new voucher or \`muster node admit\`.

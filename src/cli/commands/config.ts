@@ -42,9 +42,9 @@ SSH keys, and users and files that a machine would not create. The exit code is 
     path: ['config', 'apply'],
     subject: 'agent',
     summary: 'Roll out a new configuration to every node, and wait until it is applied',
-    description: `FILE replaces the file that contains the token on every node; per-node files stay. The command shows the difference,
-and applies the cluster settings in the file first. In a site folder, it stops if a colleague has changed the site.
-Nodes reboot into the file one at a time. One that is less healthy than before rolls back, and halts the rollout.
+    description: `FILE replaces the file that contains the token on every node. The command shows the difference, and applies the
+cluster settings in the file first. In a site folder, it stops if a colleague has changed the site. Nodes take the file
+one at a time, and reboot only if the change needs it. One that is less healthy than before rolls back, and halts the rollout.
 Control it with \`muster rollout status\`, \`pause\`, \`resume\` or \`abort\`. See docs/guides/changing.md.`,
     flags: {
       file: {
@@ -54,7 +54,10 @@ Control it with \`muster rollout status\`, \`pause\`, \`resume\` or \`abort\`. S
         summary: 'the cloud-config that all nodes share (`-` for stdin)',
       },
       ...signingFlags,
-      'dry-run': { type: 'boolean', summary: 'only show what would change, and which nodes would reboot' },
+      'dry-run': {
+        type: 'boolean',
+        summary: 'only show what would change, what each node would do, and what would pause',
+      },
       export: {
         type: 'string',
         value: 'FILE',
@@ -71,6 +74,17 @@ Control it with \`muster rollout status\`, \`pause\`, \`resume\` or \`abort\`. S
       const { applyConfig } = await import('../rollout/apply-config.ts')
       return applyConfig(invocation)
     },
+  },
+  {
+    path: ['config', 'import'],
+    subject: 'agent',
+    summary: "Take the nodes' own configuration files into site.yaml, as rules",
+    description: `Run it in a site folder. Each file becomes a rule under \`machines:\` that matches its machine, if that leaves the node's
+settings as they are. The exit code is 1 if a node is left out. Nothing changes on the site until
+\`muster config apply\`, which also empties those files. See docs/guides/unlike-machines.md.`,
+    flags: agentFlags,
+    examples: ['muster config import'],
+    run: async (invocation) => (await import('../import-config.ts')).importConfig(invocation),
   },
   {
     path: ['config', 'site'],

@@ -11,6 +11,7 @@ import {
   conditionColumns,
   controllerColumns,
   explanationText,
+  machinesText,
   nodeColumns,
   operationsText,
   peerColumns,
@@ -57,6 +58,12 @@ export const getCommands: readonly Command[] = [
     ),
     isUnlisted: true,
   },
+  readCommand(
+    'get machines',
+    "List each node's hardware, and the rules under `machines:` that match it",
+    (client, options) => client.machines(options),
+    machinesText,
+  ),
   readCommand(
     'get plan',
     'Show the plan that the voters agreed on',

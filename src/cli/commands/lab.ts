@@ -121,7 +121,7 @@ router too, and a machine named \`relay\` runs \`muster relay\`; \`lab kill\`, \
         group: 'Network',
         type: 'string',
         value: 'MODE',
-        choices: ['default-route', 'no-route', 'ipv6-only', ...placesModes],
+        choices: ['default-route', 'no-route', 'ipv6-only', 'link-local', ...placesModes],
         default: 'default-route',
         summary: 'network setup of the hosts',
       },

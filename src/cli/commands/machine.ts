@@ -6,9 +6,9 @@ import type { StageProblem } from '../../os/boot/stage-report.ts'
 import type { MachineProtection } from '../../core/model/protection.ts'
 import { formatAge } from '../../core/status/phrases.ts'
 import { formatTable } from '../../terminal/table.ts'
-import { usage } from '../arguments.ts'
+import { durationMs, usage } from '../arguments.ts'
 import { rootOf, socketPathOf } from '../agent-access.ts'
-import { agentFlags, type Command, type Invocation, outputFlag, rootFlag } from '../command.ts'
+import { agentFlags, type Command, type Invocation, outputFlag, rootFlag, timeFlag } from '../command.ts'
 import { formatOf, printResource } from '../render.ts'
 import { setupCard } from './setup-card.ts'
 
@@ -28,6 +28,22 @@ an action fails, the failure is reported and recorded, the remaining actions sti
     },
     examples: ['muster machine apply --early', 'muster machine apply --stage reconcile'],
     run: apply,
+  },
+  {
+    path: ['machine', 'reload'],
+    summary: 'Try the configuration of a rollout without a reboot',
+    description: `Run by systemd when the agent asks for it. If the machine is not as healthy as before, the previous configuration
+is restored. To change a site, use \`muster config apply\`.`,
+    flags: { timeout: timeFlag('300', 'how long to wait for health, in seconds or as 5m'), ...rootFlag },
+    examples: ['muster machine reload'],
+    run: async (invocation) => {
+      const { flags, signal } = invocation
+      const machine = await machineOf(invocation)
+      refuseForeign((await import('../../os/boot/machine.ts')).readFacts(machine.root).mode)
+      const { reloadConfig } = await import('../../os/boot/reload.ts')
+      const timeoutMs = durationMs('timeout', flags.text('timeout') ?? '')
+      await reloadConfig(machine, { socketPath: socketPathOf(invocation), timeoutMs, signal })
+    },
   },
   {
     path: ['machine', 'setup-card'],

@@ -1,6 +1,8 @@
+import { printable } from '../../client/review.ts'
+import { listed } from '../../core/status/phrases.ts'
 import { hasCode } from '../../errors/index.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
-import { timeoutMsOf } from '../arguments.ts'
+import { durationMs, timeoutMsOf, usage } from '../arguments.ts'
 import { agentFlags, type Command, type Invocation, timeFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { reportOutcome } from '../outcome.ts'
@@ -57,6 +59,18 @@ exits with 3 if the request is still pending. Needs the operator key.`,
       const done = `${result.name} is removed. The servers now delete its Kubernetes Node object.`
       return reportOutcome(invocation, result, done, 'switch the node on')
     },
+  },
+  {
+    path: ['node', 'locate'],
+    isPerNode: true,
+    subject: 'agent',
+    summary: "Make this node's machine beep and blink, so that a person can find it",
+    description: `It uses what the hardware has: the speaker, the LEDs of the board, the lights of the network ports, and with ipmitool
+the identify light. It also prints the model, serial number and location, which \`muster get machines\` has for a node
+that is off.`,
+    flags: { for: timeFlag('60', 'how long, up to 4m; 0 ends it'), ...agentFlags },
+    examples: ['muster node locate --host edge-3', 'muster node locate --for 0 --host edge-3'],
+    run: locate,
   },
   {
     path: ['identity', 'keep'],
@@ -119,4 +133,18 @@ async function leave(invocation: Invocation): Promise<void> {
     throw error
   }
   return void terminal.stderr.write('this node has left the cluster\n')
+}
+
+async function locate(invocation: Invocation): Promise<void> {
+  const text = invocation.flags.text('for') ?? ''
+  const seconds = text === '0' ? 0 : Math.ceil(durationMs('for', text) / 1_000)
+  if (seconds > 240) throw usage('--for: the longest time is 4m')
+  const { description, signals } = await (await clientOf(invocation)).locate(seconds, optionsOf(invocation))
+  const outcome =
+    signals.length === 0
+      ? 'It has nothing that can beep or blink.'
+      : `For ${seconds} s, look out for ${listed(signals)}.`
+  const lines =
+    seconds === 0 ? ['The signal has ended.'] : [description && `The machine: ${description}.`, outcome]
+  for (const line of lines.filter(Boolean)) invocation.terminal.stdout.write(`${printable(line)}\n`)
 }

@@ -22,7 +22,9 @@ export async function applyConfig(invocation: Invocation): Promise<ExitCode> {
   const view = new RolloutView(invocation, 'configuration')
   const rollout = rolloutOptionsOf(invocation, (event) => {
     if (event.type === 'config-preview')
-      terminal.stderr.write(differenceText(event.preview) + settingsText(event.preview.settings))
+      terminal.stderr.write(
+        differenceText(event.preview) + pausesText(event.preview) + settingsText(event.preview.settings),
+      )
     view.onEvent(event)
   })
   const options = { ...rollout, force: flags.isSet('force'), knownSettings: site?.local().seen?.['spec'] }
@@ -82,7 +84,10 @@ type PreviewItem = ConfigPreview['items'][number]
 const actions: Readonly<Record<PreviewItem['consequence'], string>> = {
   restarts: 'Reboot',
   'agent-restarts': 'Restart the agent (k3s keeps running)',
+  'k3s-restarts': 'Restart k3s and the agent (pods keep running)',
+  applies: 'Apply without a restart',
   nothing: 'None',
+  unknown: 'Unknown until it is online',
   'left-out': 'Excluded',
 }
 
@@ -95,7 +100,14 @@ function differenceText({ changes }: ConfigPreview): string {
   return lines.map((line) => `${printable(line)}\n`).join('')
 }
 
-function previewText({ changes, settings, items }: ConfigPreview, view: TableView): string {
+function pausesText({ pauses }: Pick<ConfigPreview, 'pauses'>): string {
+  const lines = pauses.map(({ application, node }) =>
+    printable(`${application} pauses while ${node} reboots.`),
+  )
+  return lines.map((line) => `${line}\n`).join('')
+}
+
+function previewText({ changes, settings, items, pauses }: ConfigPreview, view: TableView): string {
   const changed = formatTable(
     [
       { title: 'KEY', of: ({ key }: SiteChange) => key },
@@ -115,6 +127,7 @@ function previewText({ changes, settings, items }: ConfigPreview, view: TableVie
     view,
   )
   return [changes.length === 0 ? 'The file matches the current configuration.\n' : changed, '\n', nodes]
+    .concat(pauses.length === 0 ? [] : ['\n', pausesText({ pauses })])
     .concat(settings.length === 0 ? [] : ['\n', settingsText(settings)])
     .join('')
 }

@@ -2,13 +2,7 @@ import { configBytesMax } from '../../os/site-config/config-release.ts'
 import { tokenPrimitives } from '../../components/keys.ts'
 import { networkOf, tokenIn } from '../../os/site-config/later-token.ts'
 import type { AgentConfig, SiteChange } from '../../config/index.ts'
-import {
-  isSameForMember,
-  machineKeysChanged,
-  readConfig,
-  siteChanges,
-  siteFileOf,
-} from '../../config/index.ts'
+import { machineKeysChanged, readConfig, siteChanges, siteFileOf } from '../../config/index.ts'
 import type { ClusterSpec } from '../../core/model/spec.ts'
 import { checkSpecChange } from '../../core/planner/spec-change.ts'
 import { parseToken } from '../../core/token/text.ts'
@@ -25,17 +19,8 @@ export interface CurrentConfig {
   readonly level: number
 }
 
-/** What a new configuration changes on the nodes. */
-export interface ConfigImpact {
-  readonly changes: readonly SiteChange[]
-  /** Whether nodes that run the muster image reboot for it. */
-  readonly restartsMachines: boolean
-  /** Whether the agent restarts for it on other nodes. */
-  readonly restartsAgents: boolean
-}
-
-/** Assesses a valid configuration before it is rolled out. Throws ERR_SITE_CONFIG if it would break the site. */
-export function assessSiteConfig(text: string, current: CurrentConfig): ConfigImpact {
+/** Assesses a valid configuration before it is rolled out, and returns what differs. Throws ERR_SITE_CONFIG if it would break the site. */
+export function assessSiteConfig(text: string, current: CurrentConfig): readonly SiteChange[] {
   if (siteFileOf([{ path: '', text }]) === undefined)
     throw refused('it has no token, so it is not the file that all nodes share')
   const bytes = Buffer.byteLength(text)
@@ -53,15 +38,12 @@ export function assessSiteConfig(text: string, current: CurrentConfig): ConfigIm
   if (own !== undefined)
     throw refused(`it changes ${own}, a per-node setting that would then apply to every node`)
   refuseFrozen(specInFile(current.text) ?? spec, specInFile(text) ?? spec, spec, current.level)
-  const restartsFor = (reader: 'machine' | 'agent'): boolean => {
-    const [one, other] = [configOf(current.text, reader), configOf(text, reader)]
-    return one === undefined || other === undefined || !isSameForMember(one, other, reader)
-  }
-  return {
-    changes: siteChanges(current.text, text),
-    restartsMachines: restartsFor('machine'),
-    restartsAgents: restartsFor('agent'),
-  }
+  const changes = siteChanges(current.text, text)
+  const [newer] = changes.flatMap(
+    ({ key }) => /^(machines|labels|location|muster\.lan)\b/.exec(key)?.[0] ?? [],
+  )
+  if (newer !== undefined && current.level < 6) throw refused(`${newer} needs muster 0.6.0 on every node`)
+  return changes
 }
 
 /** Whether the token in a configuration predates the last rotation. */
@@ -70,8 +52,8 @@ export function hasRotatedToken(text: string, current: string): boolean {
   return written !== undefined && valid.ok && Buffer.compare(written.secret, valid.token.secret) !== 0
 }
 
-function configOf(text: string, reader: 'machine' | 'agent' = 'agent'): AgentConfig | undefined {
-  return readConfig([{ path: 'site.yaml', text }], reader).config
+function configOf(text: string): AgentConfig | undefined {
+  return readConfig([{ path: 'site.yaml', text }], 'agent').config
 }
 
 /** Refuses new values for settings that bootstrap has fixed. An unchanged value may differ from the plan. */

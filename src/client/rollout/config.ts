@@ -1,6 +1,7 @@
+import { actionsOf } from './config-actions.ts'
 import { apiVersion, type RolloutResource } from '../../api/resources.ts'
 import { configSecretOf } from '../../components/config-request.ts'
-import { formatDiagnostic, withoutSecrets } from '../../config/index.ts'
+import { type ChangeAction, formatDiagnostic, withoutSecrets } from '../../config/index.ts'
 import { hasCode, messageOf, MusterError, usage } from '../../errors/index.ts'
 import { configRelease } from '../../os/site-config/config-release.ts'
 import { withLaterToken } from '../../os/site-config/later-token.ts'
@@ -127,11 +128,27 @@ async function previewOf(
   const { without } = startSettings(current, 'config', options, configRelease(text, '').release.id)
   const spec = await session.call('GET /v1/spec')
   const { text: before } = await session.call('GET /v1/site-config')
-  const { changes, restartsMachines, restartsAgents } = assessSiteConfig(text, {
-    text: before,
-    spec,
-    level,
+  const changes = assessSiteConfig(text, { text: before, spec, level })
+  // Below level 6, the responding node may be too old to tell.
+  const machines = level < 6 ? [] : (await session.call('GET /v1/machines')).items
+  const reports = new Map(machines.map(({ nodeId, report }) => [nodeId, report]))
+  const { actions, unmatched } = actionsOf(
+    before,
+    text,
+    items.map((item) => ({
+      ...item,
+      hasImage: item.system !== null,
+      canReload: level >= 6,
+      report: reports.get(item.nodeId) ?? null,
+    })),
+  )
+  for (const name of unmatched)
+    session.warn('rule-unmatched', `no node matches the rule ${name}; see \`muster get machines -o wide\``)
+  const nodes = items.map(({ nodeId, name, role }) => {
+    const consequence = consequences[actions.get(nodeId) ?? 'unknown']
+    return { nodeId, name, role, consequence: without.includes(nodeId) ? 'left-out' : consequence }
   })
+  const rebooting = nodes.filter(({ consequence }) => consequence === 'restarts').map(({ name }) => name)
   await warnOfRotatedToken(session, text)
   const { admission } = await session.call('GET /v1/access')
   return {
@@ -144,11 +161,41 @@ async function previewOf(
         return { key, from: withoutSecrets(from, name), to: withoutSecrets(to, name) }
       },
     ),
-    items: items.map(({ nodeId, name, role, system }) => {
-      const effect = system === null ? restartsAgents && 'agent-restarts' : restartsMachines && 'restarts'
-      return { nodeId, name, role, consequence: without.includes(nodeId) ? 'left-out' : effect || 'nothing' }
-    }),
+    items: nodes,
+    pauses: rebooting.length === 0 ? [] : await pausesOf(session, rebooting, items.length),
   }
+}
+
+const consequences: Readonly<
+  Record<ChangeAction | 'unknown', ConfigPreview['items'][number]['consequence']>
+> = {
+  nothing: 'nothing',
+  live: 'applies',
+  agent: 'agent-restarts',
+  k3s: 'k3s-restarts',
+  reboot: 'restarts',
+  unknown: 'unknown',
+}
+
+/** Pods with a local volume cannot move, and on a single node none can. */
+async function pausesOf(
+  session: Session,
+  rebooting: readonly string[],
+  count: number,
+): Promise<ConfigPreview['pauses']> {
+  const [volumes, apps] = await Promise.all([session.call('GET /v1/volumes'), session.call('GET /v1/apps')])
+  const running = apps.items.filter((app) => app.running !== null)
+  const held = volumes.items
+    .filter(
+      ({ node, claim, state, isReleased }) =>
+        rebooting.includes(node) && claim && state === 'available' && !isReleased,
+    )
+    .map(({ node, claim }) => {
+      const [namespace = ''] = claim.split('/')
+      return { application: running.find((app) => app.namespace === namespace)?.name ?? namespace, node }
+    })
+  const all = count === 1 ? running.map(({ name }) => ({ application: name, node: rebooting[0]! })) : []
+  return [...new Map([...held, ...all].map((one) => [`${one.application} ${one.node}`, one])).values()]
 }
 
 /** A machine that is installed from a file with an old token cannot join. */

@@ -4,7 +4,7 @@ import { flag, oneOf, pattern } from './fields.ts'
 const size = (description: string): z.ZodType =>
   pattern(/^\d+(\.\d+)? ?[MGT]i?B?$/, 'a size such as 500GB or 2TiB', description)
 
-const names = (description: string): z.ZodType =>
+export const names = (description: string): z.ZodType =>
   z
     .union([z.string().min(1), z.array(z.string().min(1)).min(1).max(1_024)], {
       error: 'expected a string or a list of strings; put a number in quotes',

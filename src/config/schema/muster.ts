@@ -21,6 +21,14 @@ export interface BootstrapBlock {
   until?: string | undefined
 }
 
+/** Addresses for a LAN without DHCP. */
+export interface LanBlock {
+  addresses: string
+  prefix?: number | undefined
+  gateway?: string | undefined
+  dns?: string[] | undefined
+}
+
 /** muster's own keys for k3s. */
 export interface OwnK3sBlock {
   enabled?: boolean | undefined
@@ -84,6 +92,7 @@ export interface MusterBlock {
   bootstrap?: BootstrapBlock | undefined
   control_plane?: number | undefined
   addresses?: { ipv4?: string | undefined } | undefined
+  lan?: LanBlock | undefined
   discovery?:
     | {
         mdns?: boolean | undefined
@@ -329,6 +338,20 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
       })
       .optional()
       .describe('Overlay addresses. IPv6 addresses are derived from the token.'),
+    lan: z
+      .strictObject({
+        addresses: z.string().meta({
+          description: 'The first and the last of the IPv4 addresses that nodes get.',
+          examples: ['192.0.2.11-192.0.2.19'],
+        }),
+        prefix: whole(8, 30, "Prefix length of the LAN's subnet.", 24),
+        gateway: text('The router. Default: none.', '192.0.2.1'),
+        dns: texts('Up to three name servers. Default: none.', ['192.0.2.1']),
+      })
+      .optional()
+      .describe(
+        'Gives each node a fixed address on the LAN, so that the site needs no DHCP. See [unlike machines](../guides/unlike-machines.md#addresses-without-dhcp).',
+      ),
     discovery: z
       .strictObject({
         mdns: flag(
@@ -389,7 +412,7 @@ export const musterSchema: z.ZodType<MusterBlock | undefined> = z
           defaults.overlayPort,
         ),
         announce: texts(
-          'Public addresses of this node, as `host` or `host:port`: a forwarded port, or a name. Not needed if the public port equals `port`, because nodes detect that. It belongs in a file of this node alone.',
+          'Public addresses of this node, as `host` or `host:port`: a forwarded port, or a name. Not needed if the public port equals `port`, because nodes detect that. Per-node.',
           ['203.0.113.7:14710'],
         ),
         port_mapping: flag(

@@ -1,8 +1,9 @@
 import { z } from 'zod'
 import { cloudInitKeys } from './cloud-init.ts'
-import { anything, flag, pattern, text, texts } from './fields.ts'
+import { anything, flag, pattern, text, texts, type Variables, variables } from './fields.ts'
 import { bundlesSchema, installSchema, resetSchema, upgradeSchema } from './install.ts'
 import type { InstallBlock } from './install.ts'
+import { machinesSchema } from './machines.ts'
 import { musterSchema } from './muster.ts'
 import type { MusterBlock } from './muster.ts'
 import { k0sSchema, kairosK3sSchema, kubeVipSchema, p2pSchema } from './p2p.ts'
@@ -23,6 +24,8 @@ export interface RootBlock {
   'k0s-worker'?: { enabled?: boolean | undefined } | undefined
   kubevip?: KubeVipBlock | undefined
   hostname?: string | undefined
+  labels?: Variables | undefined
+  location?: string | undefined
   users?: User[] | undefined
   ssh_authorized_keys?: string[] | undefined
   ssh_pwauth?: boolean | undefined
@@ -53,6 +56,12 @@ const root = z
     hostname: text(
       'Host name. `{{ trunc 4 .MachineID }}` expands to the first four characters of the machine id.',
     ),
+    labels: variables('Labels of the Kubernetes Node. muster adds, changes and removes them at any time.'),
+    location: text(
+      'Where a person finds the machine. Alerts and `muster why` repeat it.',
+      'under the counter',
+    ),
+    machines: machinesSchema,
     users: usersSchema,
     ssh_authorized_keys: texts('SSH public keys for all `users`, or for root if no users are defined.'),
     ssh_pwauth: flag(

@@ -147,6 +147,10 @@ export const shownKeys: readonly string[] = [
   'stretch',
   'unreached',
   'network',
+  'disk',
+  'box',
+  'serial',
+  'rules',
 ]
 
 const ticketForm = /^(\d{1,16})\.([0-9a-f]{64})\.([0-9a-f]{2,128})$/

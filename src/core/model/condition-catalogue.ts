@@ -374,6 +374,9 @@ export const conditionCatalogue = {
           'AddressReused',
           'AddressTwice',
           'AssignmentsNotSorted',
+          'LanAddressMoved',
+          'LanAddressOutside',
+          'LanAddressTwice',
           'NameForm',
           'NameTwice',
           'NodeLost',
@@ -1725,6 +1728,101 @@ export const conditionCatalogue = {
         reasons: ['ReceiverFailed'],
         cause: 'A receiver is unreachable, hangs, redirects or refuses. The alerts are kept and retried.',
         action: 'Check the uplink and `muster.alerts`, then run `muster alerts test`.',
+      },
+    ],
+  },
+  RulesApplied: {
+    meaning:
+      'Whether the [rules for unlike machines](../guides/unlike-machines.md) work as written. Shown only if there are any; it never affects readiness.',
+    cases: [
+      {
+        status: 'true',
+        reasons: ['Applied'],
+        cause: 'The message names the rules that this machine matches.',
+      },
+      {
+        status: 'false',
+        reasons: ['Conflict', 'SharedName'],
+        cause:
+          'Two rules that match this machine give one key different values, or a rule gives two machines one hostname.',
+        action: 'Make the matches exclude each other, and run `muster config apply`.',
+      },
+      {
+        status: 'false',
+        reasons: ['SharedSerial'],
+        cause: 'A rule matches a serial number that two machines have.',
+        action: 'Match the MAC address instead.',
+      },
+      {
+        status: 'false',
+        reasons: ['Unmatched'],
+        cause: 'No node of the site matches a rule.',
+        action: 'Compare it with `muster get machines -o wide`, or remove it.',
+      },
+    ],
+  },
+  DiskFast: {
+    meaning:
+      'Whether [the disk is fast enough](../guides/unlike-machines.md#slow-and-failing-disks). Shown only if a synced write takes over 10 ms; it never affects readiness.',
+    cases: [
+      { status: 'true', reasons: ['EnoughForWorker'], cause: 'This node runs no etcd.' },
+      {
+        status: 'false',
+        reasons: ['SlowServer', 'TooSlow'],
+        cause: 'This node runs etcd, or a write takes over 100 ms.',
+        action: 'Give it an SSD, or replace the machine after `muster node leave`.',
+      },
+      {
+        status: 'false',
+        reasons: ['BecameSlow'],
+        cause: 'A write takes over 25 ms, and five times as long as it once did.',
+        action: 'Look for a pod that keeps the disk busy, and for errors in `journalctl -k`.',
+      },
+    ],
+  },
+  DiskHealthy: {
+    meaning:
+      "What `smartctl` says of the disks with this node's data. Shown only if one has health data; it never affects readiness.",
+    cases: [
+      { status: 'true', reasons: ['Healthy'], cause: 'No disk reports a fault.' },
+      {
+        status: 'false',
+        reasons: ['Failing'],
+        cause:
+          'A disk says so, or has had new media errors within a week. The volumes are backed up immediately.',
+        action: 'Run `muster node leave` for this node, which moves its volumes, and replace the disk.',
+      },
+      {
+        status: 'false',
+        reasons: ['Worn'],
+        cause: 'An SSD has used 90 % of its rated writes.',
+        action: 'Plan its replacement.',
+      },
+    ],
+  },
+  LanAddress: {
+    meaning:
+      'Whether this node has its address from [`muster.lan`](../guides/unlike-machines.md#addresses-without-dhcp). Shown only with that setting; it never affects readiness.',
+    cases: [
+      { status: 'true', reasons: ['Assigned'], cause: 'The message has the card and the address.' },
+      {
+        status: 'false',
+        reasons: ['Taken', 'RangeFull'],
+        cause:
+          'Another device has the address, or the range has none left. Peers reach the node by its link-local addresses.',
+        action: 'Give that device another address, or change `muster.lan.addresses`.',
+      },
+      {
+        status: 'false',
+        reasons: ['NotApplied'],
+        cause: 'Another file of networkd matches the card.',
+        action: 'Remove that file from the configuration.',
+      },
+      {
+        status: 'unknown',
+        reasons: ['Pending', 'NoCable', 'OtherNetwork', 'NotManaged'],
+        cause:
+          'networkd is at work, no wired card is connected, the card has an address in another subnet, or the node does not run the muster OS.',
       },
     ],
   },

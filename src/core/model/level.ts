@@ -11,7 +11,7 @@ import type { PlanHeader } from './plan.ts'
 //   4  what was revoked cannot return, and a request for an epoch or a heal carries its bans and its new token;
 //      a maintenance window has weekdays and a time zone
 //   5  a rollout can be delegated to Kubernetes, restart nodes, and ignore holds
-//   6  a ban that could cost a quorum names the bans before it, and waits for its plan
+//   6  a ban that could cost a quorum names the bans before it, and waits for its plan; nodes get LAN addresses
 
 /** The highest level that this version understands. */
 export const levelMax = 6

@@ -40,6 +40,10 @@ export interface NodeAssignment {
   readonly address4: string
   /** Overlay IPv6 (ULA) address without prefix length. */
   readonly address6: string
+  /** Its address on the LAN, if the spec has a range with room for it. From level 6 on. */
+  readonly lan?: string
+  /** The node that was dead when this one joined, and whose LAN address it gets once that is retired. */
+  readonly replaces?: NodeId
   /** Why this role; shown by `plan explain`. */
   readonly reason: WrittenCause
 }
@@ -52,6 +56,8 @@ export interface Retired {
   readonly reason: WrittenCause
   /** Under restricted admission, it rejoins only with a join ticket of a higher serial. From level 2 on. */
   readonly after?: number
+  /** The LAN address that it had. */
+  readonly lan?: string
 }
 
 /** The small, permanent part of a plan: every node keeps all headers and certificates. */

@@ -204,6 +204,12 @@ export function oneLine(text: string): string {
   return text.replaceAll(/\s+/g, ' ').trim().slice(0, detailMax)
 }
 
+/** How a node takes a release: in the running system, with a restart of its agent, also of k3s, or by a reboot. */
+export type RolloutAction = 'live' | 'agent' | 'k3s' | 'reboot'
+
+/** The `detail` of a node that takes the release without a reboot. */
+export const withoutReboot = 'without a reboot'
+
 /** How the `detail` of a node begins while Kubernetes holds its reboot. */
 export const heldBy = 'held by '
 

@@ -109,6 +109,17 @@ export interface K3sSpec {
   readonly agentArgs: Readonly<Record<string, readonly string[]>>
 }
 
+/** The addresses that nodes get on their LAN. */
+export interface LanSpec {
+  /** The first and the last, for example `192.0.2.11-192.0.2.19`. */
+  readonly addresses: string
+  /** Prefix length of the subnet. */
+  readonly prefix: number
+  /** Empty: none. */
+  readonly gateway: string
+  readonly dns: readonly string[]
+}
+
 /** The settings of the cluster. Once founded, only a certified plan changes them. */
 export interface ClusterSpec {
   /** Wanted number of control-plane nodes (k3s servers), 1 to 7. */
@@ -119,6 +130,8 @@ export interface ClusterSpec {
   }
   readonly k3s: K3sSpec
   readonly timers: SpecTimers
+  /** From level 6 on. */
+  readonly lan?: LanSpec
 }
 
 /** The spec without any configuration. */

@@ -255,6 +255,7 @@ export interface SignedStatement {
 /** The lowest level at which nodes can read a statement. */
 export function levelOfStatement(statement: Statement): number {
   if (statement.kind === 'ban' && statement.after !== undefined) return 6
+  if (statement.kind === 'spec' && statement.spec.lan !== undefined) return 6
   if ('attached' in statement || 'revokes' in statement || 'hangs' in statement) return 4
   if (statement.kind === 'rollout') return Math.max(levelOfRollout(statement), 'bases' in statement ? 3 : 2)
   if ('parentHash' in statement || statement.kind === 'release') return 3

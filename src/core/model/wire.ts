@@ -69,35 +69,47 @@ export const bootstrapCodec: Codec<BootstrapSetting> = tagged<'mode', BootstrapS
 
 const timer = (name: keyof SpecTimers): Codec<number> => integer(shortestTimers[name], 86_400_000)
 
-export const specCodec: Codec<ClusterSpec> = struct({
-  controlPlane: integer(1, 7),
-  addresses: struct({ ipv4: short }),
-  k3s: struct({
-    version: short,
-    clusterCidr: short,
-    serviceCidr: short,
-    clusterDns: short,
-    clusterDomain: short,
-    flannelBackend: short,
-    disable: list(short, 32),
-    tlsSan: list(short, 64),
-    serverArgs: argumentLists,
-    agentArgs: argumentLists,
-  }),
-  timers: struct({
-    probeIntervalMs: timer('probeIntervalMs'),
-    probeTimeoutMs: timer('probeTimeoutMs'),
-    gossipIntervalMs: timer('gossipIntervalMs'),
-    antiEntropyIntervalMs: timer('antiEntropyIntervalMs'),
-    leaderTimeoutMs: timer('leaderTimeoutMs'),
-    acceptTimeoutMs: timer('acceptTimeoutMs'),
-    initTimeoutMs: timer('initTimeoutMs'),
-    deadAfterMs: timer('deadAfterMs'),
-    promoteAfterMs: timer('promoteAfterMs'),
-    settleMs: timer('settleMs'),
-    bootGraceMs: timer('bootGraceMs'),
-  }),
+// A node writes these into the files of networkd.
+const address4 = pattern(/^[\d.]{7,15}$/, 'an IPv4 address')
+const lanSpec = struct({
+  addresses: pattern(/^[\d.]{7,15}-[\d.]{7,15}$/, 'a range such as 192.0.2.11-192.0.2.19'),
+  prefix: integer(8, 30),
+  gateway: pattern(/^[\d.]{0,15}$/, 'an IPv4 address'),
+  dns: list(pattern(/^[\da-fA-F.:]{2,45}$/, 'an IP address'), 3),
 })
+
+export const specCodec: Codec<ClusterSpec> = structWith(
+  {
+    controlPlane: integer(1, 7),
+    addresses: struct({ ipv4: short }),
+    k3s: struct({
+      version: short,
+      clusterCidr: short,
+      serviceCidr: short,
+      clusterDns: short,
+      clusterDomain: short,
+      flannelBackend: short,
+      disable: list(short, 32),
+      tlsSan: list(short, 64),
+      serverArgs: argumentLists,
+      agentArgs: argumentLists,
+    }),
+    timers: struct({
+      probeIntervalMs: timer('probeIntervalMs'),
+      probeTimeoutMs: timer('probeTimeoutMs'),
+      gossipIntervalMs: timer('gossipIntervalMs'),
+      antiEntropyIntervalMs: timer('antiEntropyIntervalMs'),
+      leaderTimeoutMs: timer('leaderTimeoutMs'),
+      acceptTimeoutMs: timer('acceptTimeoutMs'),
+      initTimeoutMs: timer('initTimeoutMs'),
+      deadAfterMs: timer('deadAfterMs'),
+      promoteAfterMs: timer('promoteAfterMs'),
+      settleMs: timer('settleMs'),
+      bootGraceMs: timer('bootGraceMs'),
+    }),
+  },
+  { lan: lanSpec },
+)
 
 const etcdMember: Codec<EtcdMember> = struct({ id: hex, name: short, address: short, learner: boolean })
 const etcdMembers = list(etcdMember, limits.etcdMembersMax)
@@ -379,7 +391,11 @@ const rollout: Codec<Rollout> = structWith(
 )
 
 const retiredKeys = { nodeId: id, name: short, address4: short, reason }
-const retired = byKey<Retired>('after', struct({ ...retiredKeys, after: count }), struct(retiredKeys))
+const retired = byKey<Retired>(
+  'after',
+  structWith({ ...retiredKeys, after: count }, { lan: address4 }),
+  struct(retiredKeys),
+)
 
 const bodyKeys = {
   spec: specCodec,
@@ -388,14 +404,17 @@ const bodyKeys = {
   prefix6: short,
   caHash: hashOrNone,
   assignments: list(
-    struct({
-      nodeId: id,
-      role: oneOf('control-plane', 'worker'),
-      name: short,
-      address4: short,
-      address6: short,
-      reason,
-    }),
+    structWith(
+      {
+        nodeId: id,
+        role: oneOf('control-plane', 'worker'),
+        name: short,
+        address4: short,
+        address6: short,
+        reason,
+      },
+      { lan: address4, replaces: id },
+    ),
     limits.assignmentsMax,
   ),
   retired: list(retired, limits.retiredMax),

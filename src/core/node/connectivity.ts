@@ -163,8 +163,10 @@ export class Connectivity {
     const isOurs = (id: NodeId): boolean =>
       !this.#isFenced && !isOnOtherHistory(members.get(id)?.record, header)
     const peers = all?.peers.filter(({ id }) => isOurs(id)) ?? []
+    let routed: ReadonlySet<NodeId> | undefined
+    const isRouted = (id: NodeId): boolean => (routed ??= new Set(peers.map((peer) => peer.id))).has(id)
     const isAwaited = (id: NodeId): boolean =>
-      !members.has(id) && !this.#isFenced && !banned.includes(id) && !peers.some((peer) => peer.id === id)
+      !members.has(id) && !this.#isFenced && !banned.includes(id) && !isRouted(id)
     const awaited = body.assignments.map(({ nodeId }) => nodeId).filter(isAwaited)
     const intent = all && { ...all, peers, awaited, epoch: header.epoch }
     if (intent === undefined || sameData(intent, this.#intent)) return

@@ -1,3 +1,4 @@
+import type { DiskClass } from '../model/shown-machine.ts'
 import type { Chain } from '../consensus/chain.ts'
 import type { ConsensusView } from '../consensus/consensus.ts'
 import type { BootRecord } from '../identity/boot.ts'
@@ -26,6 +27,8 @@ export interface NodeInit {
   /** Operator's public key (hex) from the token, or `none`. */
   readonly operatorKey: string
   readonly bootstrap: BootstrapSetting
+  /** In the first record already, because the first servers are chosen within seconds. */
+  readonly disk?: DiskClass | undefined
   /** The token says it, so that it is the same on all machines. */
   readonly isBootstrapInToken?: boolean
   /** The admission mode of the cluster that this machine bootstraps or joins; left out: open. */

@@ -7,6 +7,7 @@ import { historyOf } from '../model/epoch.ts'
 import type { Hash } from '../model/ids.ts'
 import { announce, announced, levelMax } from '../model/level.ts'
 import type { MemberRecord, NodeFacts } from '../model/member.ts'
+import { withMachine } from '../model/shown-machine.ts'
 import type { ClusterSpec } from '../model/spec.ts'
 import type { K3sObservation, K3sUnseen } from '../k3s/types.ts'
 import { specDigest } from '../planner/spec-change.ts'
@@ -37,6 +38,7 @@ function digestKeys(spec: ClusterSpec, crypto: Crypto): Readonly<Record<string, 
     controlPlane: digest(spec.controlPlane),
     'addresses.ipv4': digest(spec.addresses.ipv4),
   }
+  if (spec.lan !== undefined) digests['lan'] = digest(spec.lan)
   for (const [key, value] of Object.entries(spec.k3s)) digests[`k3s.${key}`] = digest(value)
   for (const [key, value] of Object.entries(spec.timers)) digests[`timers.${key}`] = digest(value)
   return digests
@@ -82,6 +84,7 @@ export function firstRecord(init: NodeInit, chain: Chain): MemberRecord {
       ...(isWitness ? { role: 'witness' } : {}),
       ...(init.ignoredNetworkId === undefined ? {} : { network: init.ignoredNetworkId }),
       ...(init.mayStretch === true ? { stretch: 'true' } : {}),
+      ...withMachine({}, { disk: init.disk ?? 'fast' }),
     },
     plan: {
       clusterId: header === undefined ? '' : historyOf(header),

@@ -11,6 +11,7 @@ import type { CharterInput, CharterResult, PlannedMember } from './context.ts'
 import { isPresent } from './context.ts'
 import { withProvenance, withTeam } from './draft.ts'
 import { candidate, serverBlocker } from './fitness.ts'
+import { withLanAddresses } from './lan.ts'
 import { enrol } from './newcomers.ts'
 import { chooseTeam } from './team.ts'
 import { chooseHome } from './together.ts'
@@ -45,6 +46,11 @@ export function planCharter(input: CharterInput): CharterResult {
   if (tooOld.length > 0) return olderMachines(tooOld)
   // A machine that is absent now may come back, and can join unless it is too old.
   const level = Math.min(levelMax, ...known.map((record) => Math.max(levelMin, levelIn(record))))
+  if (spec.lan !== undefined && level < 6)
+    return olderMachines(
+      known.filter((record) => levelIn(record) < 6),
+      '0.6.0',
+    )
   const initialAccess = firstAccess(input.operatorKey, input.admission)
   const admission = admitNewcomers(
     {
@@ -85,7 +91,8 @@ export function planCharter(input: CharterInput): CharterResult {
     const facts = factsOf(id)
     return facts !== undefined && serverBlocker(facts) === undefined
   }
-  const candidateOf = (id: string) => candidate(id, factsOf(id), spec.k3s.version, clusterId, crypto)
+  const candidateOf = (id: string) =>
+    candidate(id, members.get(id)?.record, spec.k3s.version, clusterId, crypto)
   const { controlPlane } = spec
   const nodes = nodeIds.map(candidateOf)
   const isAtHome = chooseHome({ view, controlPlane, nodes, promisers: admitted, canServe })
@@ -103,7 +110,7 @@ export function planCharter(input: CharterInput): CharterResult {
     operatorSerial: 0,
     prefix6: input.prefix6,
     caHash: '',
-    assignments: withTeam(enrolment.assignments, team ?? []),
+    assignments: withTeam(withLanAddresses(spec.lan, enrolment, roster, view), team ?? []),
     retired: [],
     access: changedAccess(initialAccess, admission),
     passes: admission.passes,
@@ -156,11 +163,11 @@ function levelIn({ facts }: PlannedMember['record']): number {
 }
 
 /** The charter waits, because its level decides some settings of k3s permanently. */
-function olderMachines(older: readonly PlannedMember['record'][]): CharterResult {
+function olderMachines(older: readonly PlannedMember['record'][], needed = '0.5.0'): CharterResult {
   return {
     kind: 'refused',
     reason: 'OlderMachines',
-    message: `${older.map(({ facts }) => facts.hostname).join(', ')} cannot take part yet: muster is older than 0.5.0 there, or a new image has not passed its health check.`,
+    message: `${older.map(({ facts }) => facts.hostname).join(', ')} cannot take part yet: muster is older than ${needed} there, or a new image has not passed its health check.`,
     hint: 'Upgrade muster there, or wait until the new image has passed its health check.',
   }
 }

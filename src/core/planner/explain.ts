@@ -1,11 +1,13 @@
 import type { NodeId } from '../model/ids.ts'
 import { shortId } from '../model/ids.ts'
+import { isWitness } from '../model/member.ts'
 import { mayStretch } from '../model/paths.ts'
 import type { ClusterPlan } from '../model/plan.ts'
 import { assignmentOf, changeOf } from '../model/plan.ts'
+import { diskClassOf } from '../model/shown-machine.ts'
 import type { PlannedView } from './context.ts'
 import { serversOf } from './evidence.ts'
-import { largestOdd } from './fitness.ts'
+import { largestOdd, serverBlocker } from './fitness.ts'
 import { causeText } from './sentences.ts'
 import { remoteReason } from './together.ts'
 
@@ -27,6 +29,12 @@ export function explain(plan: ClusterPlan, node: NodeId): readonly string[] {
     `${name} is a ${role === 'worker' ? 'worker' : 'server'}: ${causeText(reason)}.`,
     `Its addresses are ${address4} and ${address6}; they never change.`,
   ]
+  if (assignment.lan !== undefined) lines.push(`Its address on the LAN is ${assignment.lan}.`)
+  const predecessor = assignment.replaces && assignmentOf(body, assignment.replaces)
+  if (predecessor)
+    lines.push(
+      `It gets the LAN address of ${predecessor.name}, ${predecessor.lan}, once that node is removed.`,
+    )
   lines.push(
     header.voters.includes(node)
       ? `It is one of ${header.voters.length} voters that decide the next plan.`
@@ -67,5 +75,23 @@ export function explainPlace(view: PlannedView, plan: ClusterPlan, node: NodeId)
     member !== undefined && mayStretch(member.record)
       ? 'It stays a worker although it has `muster.stretch`, because it has no direct connection to every server and voter.'
       : 'It stays a worker because it is not on the same network as the servers. To stretch the control plane across networks, set `muster.stretch: true` on it.',
+  ]
+}
+
+const diskTexts = { failing: 'is failing', unfit: 'is too slow for etcd', slow: 'is slow' } as const
+
+/** What `plan explain NODE` adds about the node's machine. */
+export function explainMachine(view: PlannedView, plan: ClusterPlan, node: NodeId): readonly string[] {
+  const record = view.members.find((member) => member.record.nodeId === node)?.record
+  const role = assignmentOf(plan.body, node)?.role
+  if (record === undefined || role === undefined) return []
+  const [disk, blocker] = [diskClassOf(record), serverBlocker(record.facts)]
+  if (role === 'worker' && blocker !== undefined && !isWitness(record))
+    return [`It cannot be a server: ${blocker}.`]
+  if (disk === 'fast') return []
+  return [
+    role === 'worker'
+      ? `Its disk ${diskTexts[disk]}, so nodes with better disks are preferred as servers.`
+      : `Its disk ${diskTexts[disk]}. That counts only when a server is chosen, and never takes the role away.`,
   ]
 }

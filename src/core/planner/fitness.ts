@@ -1,7 +1,8 @@
 import type { Crypto } from '../model/crypto.ts'
 import type { NodeId } from '../model/ids.ts'
 import { compareIds } from '../model/ids.ts'
-import type { NodeFacts } from '../model/member.ts'
+import type { MemberRecord, NodeFacts } from '../model/member.ts'
+import { diskClasses, diskClassOf } from '../model/shown-machine.ts'
 
 /** Architectures for which k3s is built, as Node.js names them. The empty one is unknown, and allowed. */
 const serverArchitectures: readonly string[] = ['x64', 'arm64', 'arm', '']
@@ -30,15 +31,22 @@ export function serverBlocker(facts: NodeFacts): string | undefined {
 }
 
 /**
- * How suitable a machine is as a k3s server: 2 if it has the size that k3s asks for (2 cores, 2 GiB), 1 if half of it,
- * else 0; 3 more if its k3s binary has the wanted version (any, if the spec names none).
+ * How suitable a machine is as a k3s server. What counts most comes first: its k3s binary has the wanted version (any, if
+ * the spec names none), it has half the size that k3s asks for, its disk, and it has all that size (2 cores, 2 GiB).
  */
-function fitnessTier(facts: NodeFacts, wantedVersion: string): number {
-  const size =
-    facts.cpus >= 2 && facts.memoryMiB >= 1_900 ? 2 : facts.cpus >= 1 && facts.memoryMiB >= 900 ? 1 : 0
-  const binary = wantedVersion === '' ? facts.k3sVersion !== '' : facts.k3sVersion === wantedVersion
-  return size + (binary ? 3 : 0)
+function fitnessTier(record: Rated, wantedVersion: string): number {
+  const { cpus, memoryMiB, k3sVersion } = record.facts
+  const hasBinary = wantedVersion === '' ? k3sVersion !== '' : k3sVersion === wantedVersion
+  const [hasHalf, hasAll] = [cpus >= 1 && memoryMiB >= 900, cpus >= 2 && memoryMiB >= 1_900]
+  return (
+    16 * Number(hasBinary) +
+    8 * Number(hasHalf) +
+    2 * diskClasses.indexOf(diskClassOf(record)) +
+    Number(hasAll)
+  )
 }
+
+type Rated = Pick<MemberRecord, 'facts' | 'specKeys'>
 
 /** Cached ranks, of the last cluster only: a node belongs to one. */
 const ranks = new WeakMap<
@@ -57,15 +65,15 @@ function rankOf(id: NodeId, clusterId: string, { digest }: Crypto): string {
 /** A node as a candidate in this cluster. */
 export function candidate(
   id: NodeId,
-  facts: NodeFacts | undefined,
+  record: Rated | undefined,
   wantedVersion: string,
   clusterId: string,
   crypto: Crypto,
 ): Candidate {
   return {
     id,
-    zone: facts?.zone ?? '',
-    tier: facts === undefined ? -1 : fitnessTier(facts, wantedVersion),
+    zone: record?.facts.zone ?? '',
+    tier: record === undefined ? -1 : fitnessTier(record, wantedVersion),
     rank: rankOf(id, clusterId, crypto),
   }
 }

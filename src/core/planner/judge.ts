@@ -18,6 +18,7 @@ import { judgeFollowed, judgeRollout } from './judge-rollout.ts'
 import { judgeRoster } from './judge-roster.ts'
 import type { Violation } from './judge-rule.ts'
 import { violation } from './judge-rule.ts'
+import { judgeLan } from './lan.ts'
 import { baselineHash, judgeProvenance, judgeReplay } from './provenance.ts'
 import { checkSpecChange, specDigest } from './spec-change.ts'
 
@@ -52,6 +53,7 @@ export function judgeAlone(plan: ClusterPlan, crypto: Crypto): PlanVerdict {
   return verdictOf(
     judgeShape(plan, crypto) ??
       judgeRoster(undefined, plan, crypto) ??
+      judgeLan(undefined, plan) ??
       judgeFollowed(plan, crypto) ??
       (provenance && judgeReplay(provenance, plan, crypto)),
   )
@@ -81,6 +83,7 @@ function judgeAnew(
     judgeEvidence(parent, plan, crypto) ??
     (parent === undefined ? judgeCharter(plan) : judgeDescent(parent, parentHash, plan)) ??
     judgeRoster(parent, plan, crypto) ??
+    judgeLan(parent, plan) ??
     judgeAccess(parent, plan, crypto) ??
     judgeRollout(parent, plan, crypto) ??
     (parent === undefined
@@ -166,6 +169,8 @@ function judgeEvidence(
 /** The lowest level at which nodes can read a plan. */
 function levelOfForms(plan: ClusterPlan): number {
   const { header, body } = plan
+  const isOfLan = (one: object): boolean => 'lan' in one || 'replaces' in one
+  if (isOfLan(body.spec) || body.assignments.some(isOfLan) || body.retired.some(isOfLan)) return 6
   const highest = Math.max(
     body.rollout ? levelOfRollout(body.rollout) : 1,
     ...[header.request ?? [], ...body.evidence].flat().map(({ statement }) => levelOfStatement(statement)),

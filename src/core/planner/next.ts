@@ -21,6 +21,7 @@ import {
 } from './evidence.ts'
 import { planRequested } from './epoch.ts'
 import type { Candidate } from './fitness.ts'
+import { withLanAddresses } from './lan.ts'
 import type { PlanAction, Wait } from './notes.ts'
 import { awaitingConfig, isOutdated } from './outdated.ts'
 import { nextRoles } from './roles.ts'
@@ -47,7 +48,7 @@ export function planNext(input: NextInput): Planned {
   let draft = unchanged(plan)
   draft = takeAccess(context, takeSpecRequest(context, draft))
   if (plan.header.phase === 'active') draft = controlPlane(context, draft)
-  draft = nextLeases(context, nextRoster(context, draft))
+  draft = nextLeases(context, numberLan(context, nextRoster(context, draft)))
   if (plan.header.phase !== 'active') draft = grant(context, draft)
   return finish(context, raiseLevel(context, draft))
 }
@@ -103,6 +104,12 @@ function takeSpecRequest(context: PlanningContext, draft: Draft): Draft {
     done: [...draft.done, { code: 'spec-changed', serial: request.statement.serial }],
     waits: [...draft.waits, ...waits],
   }
+}
+
+function numberLan({ plan, view }: PlanningContext, draft: Draft): Draft {
+  const assignments = withLanAddresses(draft.spec.lan, draft, plan.body, view)
+  if (assignments === draft.assignments) return draft
+  return { ...draft, assignments, done: [...draft.done, { code: 'lan-numbered' }] }
 }
 
 /** Applies pending access requests and bans. */

@@ -16,7 +16,7 @@ export interface FrozenKey {
 
 /** What a plan does: a code with its values. `sentences.ts` has the texts. */
 export type PlanAction =
-  | { readonly code: 'activated' }
+  | { readonly code: 'activated' | 'lan-numbered' }
   | { readonly code: 'epoch-begun'; readonly epoch: number }
   | { readonly code: 'history-dropped'; readonly history: string }
   | { readonly code: 'level-raised'; readonly level: number }

@@ -70,7 +70,7 @@ export function prepare(input: NextInput): PlanningContext {
     if (known !== undefined) return known
     const record = members.get(id)?.record
     const made = {
-      ...candidate(id, factsOf(id), plan.body.spec.k3s.version, clusterId, input.crypto),
+      ...candidate(id, record, plan.body.spec.k3s.version, clusterId, input.crypto),
       isWitness: record !== undefined && isWitness(record),
     }
     candidates.set(id, made)

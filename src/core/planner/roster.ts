@@ -62,13 +62,14 @@ function retire(context: PlanningContext, draft: Draft): Draft {
       : request === undefined
         ? 'left'
         : 'removed-by-order'
-    const { nodeId, name, address4 } = leaver
+    const { nodeId, name, address4, lan } = leaver
     result = {
       ...result,
       assignments: result.assignments.filter((one) => one.nodeId !== nodeId),
-      retired: [...result.retired, { nodeId, name, address4, reason: { code: cause } satisfies Cause }].slice(
-        -retiredMax,
-      ),
+      retired: [
+        ...result.retired,
+        { nodeId, name, address4, ...(lan && { lan }), reason: { code: cause } satisfies Cause },
+      ].slice(-retiredMax),
       evidence,
       done: [...result.done, { code: 'node-retired', name, address4, cause }],
     }

@@ -106,6 +106,8 @@ export function actionSentence(action: PlanAction): string {
       return `${shortId(action.initialiser)} is the first server and creates the cluster (initial servers: ${action.servers}).`
     case 'grant-revoked':
       return `${shortId(action.from)} made no progress as the first server; ${shortId(action.initialiser)} creates the cluster instead.`
+    case 'lan-numbered':
+      return 'The LAN addresses are updated.'
     case 'nodes-joined':
       return `${action.nodes.length === 1 ? 'A node joins' : `${action.nodes.length} nodes join`}: ${named(action.nodes)}.`
     case 'node-retired':
@@ -169,7 +171,7 @@ export function waitSentence(wait: Wait): string {
     case 'members-differ':
       return "etcd's members differ from the plan; a missing server rejoins automatically."
     case 'no-initialiser':
-      return 'No reachable voter can run a k3s server.'
+      return 'No reachable voter can run a k3s server. Check `muster.roles`, also in the rules under `machines:`.'
     case 'level-too-low':
       return 'The plan cannot change: some nodes are not known to run muster 0.5.0 or later. `muster get conditions` (AllUpgraded) lists them.'
     case 'too-old':

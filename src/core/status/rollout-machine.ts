@@ -1,7 +1,7 @@
 import type { NodeId } from '../model/ids.ts'
 import { membersById } from '../model/member.ts'
 import type { Rollout, RolloutSettings, ShownRelease } from '../model/rollout.ts'
-import { hasTarget, isHeld, restartOf, rolloutOf, shownRelease } from '../model/rollout.ts'
+import { hasTarget, isHeld, restartOf, rolloutOf, shownRelease, withoutReboot } from '../model/rollout.ts'
 import { isPresent } from '../planner/context.ts'
 import { listed, spanText } from './phrases.ts'
 import type { StatusInput } from './types.ts'
@@ -89,11 +89,11 @@ export function rolloutStatusText({ progress, detail }: Pick<RolloutMachine, 'pr
     case 'getting':
       return `Downloading${because}`
     case 'ready':
-      return 'Waiting to reboot'
+      return detail === withoutReboot ? 'Waiting for its turn' : 'Waiting to reboot'
     case 'resting':
       return isHeld({ detail }) ? `Reboot ${detail}` : 'Reboot postponed'
     case 'restarting':
-      return `Rebooting${because}`
+      return detail === withoutReboot ? 'Applying' : `Rebooting${because}`
     case 'trial':
       return `Checking health${because}`
     case 'done':

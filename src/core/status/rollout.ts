@@ -139,7 +139,7 @@ function underWay(context: RolloutContext, next: readonly NodeId[], wait: Rollou
     return {
       state: 'going',
       reason: 'Next',
-      message: `Rolling out ${what}. Next to reboot: ${message}.`,
+      message: `Rolling out ${what}. Next: ${message}.`,
       hint: '',
     }
   }
@@ -163,7 +163,7 @@ function underWay(context: RolloutContext, next: readonly NodeId[], wait: Rollou
   const message =
     first === undefined || until.reason === 'Getting' || until.reason === 'Held'
       ? `Rolling out ${what}. Waiting ${until.text}.`
-      : `Rolling out ${what}. Next to reboot: ${name(first.nodeId)}. Waiting ${until.text}.`
+      : `Rolling out ${what}. Next: ${name(first.nodeId)}. Waiting ${until.text}.`
   return { state: until.isCalm ? 'going' : 'waiting', reason: until.reason, message, hint: until.hint ?? '' }
 }
 

@@ -10,7 +10,7 @@ import { encodeRecords, noRecords } from '../../os/model/records.ts'
 import type { UkiFacts } from '../../os/model/uki.ts'
 import { openFile } from '../../system/disposable.ts'
 import { labImageKey, readLabImage } from './lab-image.ts'
-import { restartProgram } from './power.ts'
+import { networkctlProgram, systemctlProgram } from './power.ts'
 import { verifiesFully } from './small-image.ts'
 
 // The disk of a host that runs images. Its slots lie in a file, as on a real disk, and what a machine mounts are directories
@@ -57,7 +57,8 @@ export function installHost(root: string, { image, cloudConfig, slotBytes = mebi
   write(`${systemPaths.config}/${configPaths.images}`, encodeRecords(records))
   write(installedConfig, cloudConfig)
   write(`${systemPaths.imageKeys}/lab.pem`, labImageKey)
-  write('/usr/bin/systemctl', restartProgram(root), 0o700)
+  write('/usr/bin/systemctl', systemctlProgram(root), 0o700)
+  write('/usr/bin/networkctl', networkctlProgram(root), 0o700)
 }
 
 /** A file with the partitions of an installed disk, and an image in the first slot. */

@@ -16,6 +16,7 @@ forgetPods() { # what they have left in the kernel and in memory
   conntrack --flush 2>/dev/null
   ln -s /run/flannel /run/k3s "$root/run/"
 }
+startAgent() { MALLOC_ARENA_MAX=1 setsid muster agent --root "$root" --services process ${k3s:+--k3s "$k3s"} & }
 : >"$root/boot_id"
 mount --bind "$root/boot_id" /proc/sys/kernel/random/boot_id
 while :; do
@@ -30,6 +31,10 @@ while :; do
   done
   [ -z "$5" ] || forgetPods
   nft 'table inet no_driver; delete table inet no_driver'
+  ip address flush dev eth0 label eth0:lan
+  ln -s "$(command -v busybox || echo /bin/false)" "$root/run/muster/busybox"
+  ip -o link show eth0 | sed 's/.*ether \([^ ]*\).*/\1/' >"$root/sys/class/net/eth0/address"
+  echo 1 >"$root/sys/class/net/eth0/type"
   echo 0x1 >"$root/sys/class/net/eth0/flags"
   echo 1 >"$root/sys/class/net/eth0/carrier"
   case $(muster lab boot) in
@@ -48,10 +53,16 @@ while :; do
     no-k3s) k3s=$(command -v broken-k3s) ;;
   esac
   muster machine apply --early
-  MALLOC_ARENA_MAX=1 setsid muster agent --root "$root" --services process ${k3s:+--k3s "$k3s"} &
+  startAgent
   { muster health --wait --bless --timeout "$seconds"; [ $? != 1 ] || systemctl reboot; } &
   touch "$root/run/up"
-  read -r _ <&3
+  while read -r request <&3; do
+    case $request in
+      agent) startAgent ;;
+      reload) { muster machine reload --timeout "$seconds" || systemctl reboot; } & ;;
+      *) break ;;
+    esac
+  done
   echo 'the host restarts'
   rm "$root/run/up"
   kill -TERM -1

@@ -10,7 +10,7 @@ import { labEnvironment } from '../tools.ts'
 // A host that runs images behaves as a machine: the image is selected at each boot, a boot is judged by the health
 // check of every muster machine, and a restart ends everything on the host.
 
-/** Writing a line to it reboots the host. */
+/** Takes the requests of `systemctl`, one in a line. */
 const powerButton = '/run/power'
 
 /** Exists while all that a start begins has begun. */
@@ -45,9 +45,27 @@ export function machineState({ root, init }: Pick<LabHost, 'root' | 'init'>): 'o
   return existsSync(join(root, upMark)) ? 'up' : 'starting'
 }
 
-/** A `systemctl` that can restart its host, and nothing else. */
-export function restartProgram(root: string): string {
-  return `#!/bin/sh\ncase "$*" in *reboot*) echo restart >'${root}${powerButton}' ;; esac\n`
+/** A `systemctl` that can reboot its host, try a configuration, and restart the agent and k3s. */
+export function systemctlProgram(root: string): string {
+  return `#!/bin/sh
+case "$*" in
+  *reboot*) echo restart ;;
+  *muster-reload*) echo reload ;;
+  'restart muster.service') pkill -f -- ' agent --root ' && pidwait -f -- ' agent --root '; echo agent ;;
+  'try-restart k3s.service') pkill -o -f -- ' (server|agent)$' ;;
+esac >'${root}${powerButton}'
+`
+}
+
+/** A `networkctl` that does what networkd would with the address of `muster.lan`. */
+export function networkctlProgram(root: string): string {
+  return `#!/bin/sh
+wanted=$(sed -n 's/^Address=//p' '${root}'/run/systemd/network/*.network)
+for held in $(ip -o -4 address show dev eth0 label eth0:lan | awk '{ print $4 }'); do
+  [ "$held" = "$wanted" ] || ip address delete "$held" dev eth0
+done
+[ -z "$wanted" ] || ip address replace "$wanted" dev eth0 label eth0:lan
+`
 }
 
 /** What an image has in place of this k3s if that is broken. */

@@ -42,6 +42,8 @@ const hardwareKeys = [
   'install.extra-partitions',
   'muster.k3s.api_address',
   'muster.address_interface',
+  'muster.lan',
+  'machines',
   'kubevip',
 ]
 

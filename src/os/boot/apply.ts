@@ -103,6 +103,14 @@ export async function applyEarly(machine: Machine): Promise<StageResult> {
   return whole
 }
 
+/** Gives the running system what a boot with `after` would, as far as `actionFor` allows that without a reboot. */
+export async function applyLive(machine: Machine, before: AgentConfig, after: AgentConfig): Promise<void> {
+  const runner = new StageRunner(machine, settingsOf(after))
+  noteResult(machine.root, await runner.live(settingsOf(before)))
+  for (const name of runner.wantedLater())
+    writeWhole(machine.root, `${systemPaths.stageWanted}${name}`, '', { mode: 0o644 })
+}
+
 /** A rollback or an edit on the machine can leave it with an image that was built for another configuration. */
 function missingArguments(root: string, config: AgentConfig | undefined): readonly StageProblem[] {
   const message = argumentsFault(

@@ -61,9 +61,13 @@ export function rememberedKeys(root: string): readonly UserKeys[] {
 }
 
 /** Adds keys to those of this boot, and returns all of them. */
-export function rememberKeys(root: string, wanted: readonly UserKeys[]): readonly UserKeys[] {
+export function rememberKeys(
+  root: string,
+  wanted: readonly UserKeys[],
+  earlier: readonly UserKeys[] = rememberedKeys(root),
+): readonly UserKeys[] {
   const byUser = new Map<string, Set<string>>()
-  for (const { user, keys } of [...rememberedKeys(root), ...wanted]) {
+  for (const { user, keys } of [...earlier, ...wanted]) {
     byUser.set(user, new Set([...(byUser.get(user) ?? []), ...keys]))
   }
   const all = [...byUser].map(([user, keys]) => ({ user, keys: [...keys] }))

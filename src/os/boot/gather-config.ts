@@ -6,6 +6,7 @@ import { asWarnings, readConfig, readSeed, unwrapVolume, withSiteFile } from '..
 import type { TriedConfig } from '../site-config/site-config.ts'
 import { errorLocations, siteConfigOfMachine } from '../site-config/site-config.ts'
 import { errorText, messageOf } from '../../errors/index.ts'
+import { onMachine } from '../../system/hardware.ts'
 import { savedText } from '../../system/saved-text.ts'
 import { siteFilesRule } from './checks/site-files-rule.ts'
 import type { Machine, MachineMode } from './machine.ts'
@@ -73,7 +74,7 @@ export async function gatherConfig(machine: Machine, mode: MachineMode): Promise
     return { ...found, config: first.config, diagnostics: first.diagnostics, notes: all }
   }
   const kept = hasDisk(mode) ? jsonAt<readonly GatheredSource[]>(machine.root, goodPath) : undefined
-  const reading = kept === undefined ? undefined : readConfig(kept, 'machine')
+  const reading = kept === undefined ? undefined : readConfig(onMachine(kept, machine.root), 'machine')
   if (kept !== undefined && reading?.config !== undefined) {
     const note = 'the configuration has errors: using the one from the last good boot'
     return {
@@ -89,16 +90,16 @@ export async function gatherConfig(machine: Machine, mode: MachineMode): Promise
 
 /**
  * The configuration of this boot if one from a rollout is on trial. If the result has no `config`, the node's current
- * one applies. A configuration is saved as the last good one only by the boots after its trial.
+ * one applies. A configuration is saved as the last good one only after its trial.
  */
-async function gatherTrial({ root }: Machine): Promise<Gathered> {
+export async function gatherTrial({ root }: Machine): Promise<Gathered> {
   const nothing = { ...nothingFound, config: undefined, diagnostics: [] }
   const site = siteConfigOfMachine(root)
   try {
     const { tried, note } = await site.begin(readBoot(root)?.boot.imageId ?? '')
     const notes = note === '' ? [] : [note]
     if (tried === undefined) return { ...nothing, notes }
-    const found = installedSources(root, { ...tried, path: tried.path.slice(root.length) })
+    const found = installedSources(root, tried)
     const { config, diagnostics } = readConfig(found.sources, 'machine', bootRules)
     if (config !== undefined) return { ...found, notes: [...notes, ...found.notes], config, diagnostics }
     const reason = errorLocations(diagnostics)
@@ -146,21 +147,25 @@ export function imageSources(root: string): readonly GatheredSource[] {
   return directorySources(root, '/usr/lib/muster/config.d', imageConfigPrefix)
 }
 
-/** @param tried takes the place of the file with its path */
-function installedSources(root: string, tried?: TriedConfig): Found {
+/** @param tried takes the place of the file with its path, which includes the root */
+export function installedSources(root: string, tried?: TriedConfig): Found {
   const path = `${systemPaths.config}/${configPaths.cloudConfig}`
   const present = directorySources(root, path, '40_')
   const name = `40_${basename(tried?.path ?? path)}`
   const files =
     tried === undefined
       ? present
-      : withSiteFile(present, { ...tried, name: /\.ya?ml$/.test(name) ? name : '40_site.yaml' })
+      : withSiteFile(present, {
+          ...tried,
+          path: tried.path.slice(root.length),
+          name: /\.ya?ml$/.test(name) ? name : '40_site.yaml',
+        })
   const single = files.length > 0 ? undefined : savedIfThere(root, path)
   const own = single === undefined ? files : [{ name: '40_site.yaml', path, ...single }]
   const line = commandLineSource(root)
   // The installer copied it to the disk. Where the image has such a line itself, it is there twice, or an old one.
   const rest = own.filter(({ name }) => line.sources.length === 0 || !name.endsWith(commandLineName))
-  return { ...line, sources: [...imageSources(root), ...rest, ...line.sources] }
+  return { ...line, sources: onMachine([...imageSources(root), ...rest, ...line.sources], root) }
 }
 
 async function liveSources(machine: Machine): Promise<Found> {
@@ -173,14 +178,17 @@ async function liveSources(machine: Machine): Promise<Found> {
   const seed = await seedSources(machine)
   const line = commandLineSource(root)
   return {
-    sources: [
-      ...imageSources(root),
-      ...(hasContent
-        ? [{ ...medium, name: '20_medium.yaml', path: mediumPath, text: `${medium.text}\n` }]
-        : []),
-      ...seed.sources,
-      ...line.sources,
-    ],
+    sources: onMachine(
+      [
+        ...imageSources(root),
+        ...(hasContent
+          ? [{ ...medium, name: '20_medium.yaml', path: mediumPath, text: `${medium.text}\n` }]
+          : []),
+        ...seed.sources,
+        ...line.sources,
+      ],
+      root,
+    ),
     notes: [...seed.notes, ...line.notes],
     leftOut: [...seed.leftOut, ...line.leftOut],
   }
@@ -319,13 +327,13 @@ function keepPrivate(root: string, directory: string): void {
 
 /** The configuration that was gathered at this boot. */
 export function placedSources(root: string): readonly GatheredSource[] {
-  return directorySources(root, gatheredDirectory, '')
+  return onMachine(directorySources(root, gatheredDirectory, ''), root)
 }
 
 const goodPath = `${systemPaths.config}/${configPaths.goodConfig}`
 
 /** Keeps a configuration without errors for a later boot. Returns why that failed, if it did: a disk may be full. */
-function keepGood(root: string, sources: readonly GatheredSource[]): string | undefined {
+export function keepGood(root: string, sources: readonly GatheredSource[]): string | undefined {
   const text = `${JSON.stringify(sources)}\n`
   try {
     if (sources.length > 0 && readIfThere(root, goodPath) !== text)

@@ -12,13 +12,13 @@ export interface HealthWait {
   /** Called whenever what is awaited changes. */
   readonly say: (line: string) => void
   readonly timeoutMs: number
+  /** How long it must stay good. An agent that keeps restarting does not. Default: 10 s. */
+  readonly holdMs?: number
   readonly signal: AbortSignal
 }
 
 /** Time between two checks. It is longer on a slow machine, where each check costs the agent seconds. */
 const pollIntervalMs = { min: 2_000, max: 10_000, perPoll: 4 } as const
-/** A boot must stay good for this long. An agent that keeps restarting does not. */
-const holdMs = 10_000
 
 /** How a boot is judged when the time is over. */
 const ends = { enough: 'good', excused: 'open', waiting: 'bad' } as const
@@ -34,6 +34,7 @@ export interface HealthOutcome extends HealthVerdict {
  * to recover from it, but the wait takes at most twice `timeoutMs`.
  */
 export async function waitForHealth(wait: HealthWait): Promise<HealthOutcome> {
+  const { holdMs = 10_000 } = wait
   const begunAt = wait.now()
   let excusedAt = begunAt
   let goodSince: number | undefined

@@ -1,3 +1,4 @@
+import type { LanSetting } from '../../core/model/machine-ports.ts'
 import { embeddedText } from '../../system/embedded-text.ts'
 
 // The image's own settings for systemd-networkd. For each link, networkd takes the first file in alphabetical order
@@ -30,18 +31,23 @@ export interface SiteNetwork {
  * Files for /run/systemd/network, by name. Two cards would get default routes of equal metric, and chance would decide:
  * so each gets a file of its own. `cards`: their addresses, in the order in which their routes count. What a site has
  * changed in the default by its previous name holds for the current one.
+ * @param lan null: there was one, so its card's file must be replaced
  */
-export function networkFiles(cards: readonly string[], site: SiteNetwork): ReadonlyMap<string, string> {
+export function networkFiles(
+  cards: readonly string[],
+  site: SiteNetwork,
+  lan?: LanSetting | null,
+): ReadonlyMap<string, string> {
   const files = new Map<string, string>()
   const isReplaced = site.replaced !== 'no'
   const textOf = (...parts: readonly string[]): string => (isReplaced ? '' : parts.join('\n'))
   // networkd passes over an empty file, and over one of the same name in the image.
   if (site.replaced === 'by its previous name' || site.formerAdditions.length > 0)
     files.set(defaultNetworkName, textOf(defaultNetwork, ...site.formerAdditions))
-  if (cards.length < 2) return files
+  if (cards.length < 2 && lan === undefined) return files
   for (const [index, address] of cards.entries()) {
     const name = defaultNetworkName.replace('.', `-${String(index + 1).padStart(3, '0')}.`)
-    const own = cardPart(address, usualMetric + 1 + index)
+    const own = cardPart(address, usualMetric + 1 + index) + (lan?.mac === address ? lanPart(lan) : '')
     files.set(name, textOf(defaultNetwork, own, ...site.formerAdditions, ...site.additions))
   }
   return files
@@ -57,4 +63,10 @@ RouteMetric=${metric}
 [IPv6AcceptRA]
 RouteMetric=${metric}
 `
+}
+
+/** DHCP stays on, and its route comes first: a site whose router is replaced by one with another subnet stays online. */
+function lanPart({ address, prefix, gateway, dns }: LanSetting): string {
+  const route = gateway === '' ? '' : `\n[Route]\nGateway=${gateway}\nMetric=2560\n`
+  return `\n[Network]\nAddress=${address}/${prefix}\n${dns.map((server) => `DNS=${server}\n`).join('')}${route}`
 }

@@ -1,3 +1,6 @@
+import { changedFiles } from '../../config/index.ts'
+import { systemPaths } from '../model/layout.ts'
+import { endedLogins, type Logins, restoreLeftovers } from './undo.ts'
 import { randomBytes } from 'node:crypto'
 import type { MachineConfig, StageStep, User } from '../../config/index.ts'
 import { errorText } from '../../errors/index.ts'
@@ -83,6 +86,56 @@ export class StageRunner {
       await this.#followUp()
       await this.#runTogether(settings.runCommands)
     })
+  }
+
+  /** Changes the running system from the state that `before` has given it. No step or command runs again. */
+  async live(before: MachineSettings): Promise<StageResult> {
+    return this.#measured('reload', async () => {
+      const { root } = this.#machine
+      const after = this.#settings
+      const logins = [before, after].map((one) => JSON.stringify([one.users, topKeys(one), one.sshPasswords]))
+      if (logins[0] !== logins[1]) await this.#replaceLogins(before)
+      const paths = changedFiles(before, after)
+      const [earlier = [], later = []] = [before, after].map(({ writeFiles }) =>
+        planWriteFiles(writeFiles, false).filter((each) => each.kind !== 'file' || paths.includes(each.path)),
+      )
+      await this.#do('write_files', () => later)
+      restoreLeftovers(root, earlier, later)
+    })
+  }
+
+  /** Plans the accounts from those of the image, as a boot does. */
+  async #replaceLogins(before: MachineSettings): Promise<void> {
+    const { root, run } = this.#machine
+    const after = this.#settings
+    const loginsOf = (settings: MachineSettings): Logins => ({
+      users: settings.users,
+      keys: topKeys(settings),
+      passwd: this.#read('/etc/passwd'),
+    })
+    const files = readAccounts((path) => this.#read(`${systemPaths.image}${path}`))
+    const planOf = (settings: MachineSettings): readonly Action[] => {
+      const users = planUsers(settings.users, { ...this.#accounts(), files })
+      const passwd = users.find((each) => each.kind === 'file' && each.path === '/etc/passwd')
+      const names = parse(passwd?.kind === 'file' ? String(passwd.content) : files.passwd)
+      const situation = { ...this.#keys(), hasUser: (user: string) => names.has(user) }
+      return [
+        ...users,
+        ...planKeys(topKeys(settings), situation, 'ssh_authorized_keys'),
+        ...planSshPasswords(settings.sshPasswords),
+      ]
+    }
+    const [earlier, logins] = [planOf(before), loginsOf(before)]
+    const remote = rememberKeys(root, topKeys(after), [])
+    for (const each of await fetchKeys(this.#machine, remote))
+      this.#note(each.where, each.message, each.severity)
+    const later = planOf(after)
+    await this.#do('users', () => later)
+    restoreLeftovers(root, earlier, later)
+    // A directory that only looks like a machine has no sessions. The program fails for a user without one.
+    if (root === '')
+      for (const uid of endedLogins(logins, loginsOf(after)))
+        await run(['loginctl', 'terminate-user', uid]).catch(() => undefined)
   }
 
   /** `write_files` without `defer`. Files below a mount point of their /etc/fstab are written once it is mounted. */

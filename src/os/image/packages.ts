@@ -114,6 +114,8 @@ export const basePackages: readonly string[] = [
   'qemu-guest-agent',
   // It backs up volumes.
   'restic',
+  // It reads the health of disks.
+  'smartmontools',
   'sudo',
   'systemd',
   'systemd-boot',

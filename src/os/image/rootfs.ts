@@ -46,6 +46,8 @@ export const maskedUnits: readonly string[] = [
   'systemd-boot-system-token.service',
   // The agent runs keepalived itself, on servers that share an address.
   'keepalived.service',
+  // The agent runs smartctl.
+  'smartmontools.service',
   // The image has no profiles of its own; containerd loads those of pods.
   'apparmor.service',
   // The image is immutable: nothing of it is created, repaired or updated on the machine.

@@ -1,3 +1,4 @@
+import { onMachine } from '../../system/hardware.ts'
 import { chmod, open, readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { handOverEtcdLead } from '../wiring/etcd-leader.ts'
@@ -99,7 +100,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
   if (request.unattended) await refuseIncomplete(root)
   const cloudConfig = await readCloudConfig(request)
   const inImage = await readGathered(root, true)
-  const { config, diagnostics: own } = readConfig(sourcesOf(cloudConfig), 'machine')
+  const { config, diagnostics: own } = readConfig(onMachine(sourcesOf(cloudConfig), root), 'machine')
   // The installed machine will read the image's files too.
   const diagnostics =
     config === undefined ? own : request.validate(sourcesOf([...inImage, ...cloudConfig])).diagnostics

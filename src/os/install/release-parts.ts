@@ -1,4 +1,4 @@
-import type { Release, ReleaseState } from '../../core/model/rollout.ts'
+import type { Release, ReleaseState, RolloutAction } from '../../core/model/rollout.ts'
 import type { Installations, Installed, PrepareWork, Releases } from '../../core/ports.ts'
 import { errorText, MusterError } from '../../errors/index.ts'
 import type { TextFile } from '../ports.ts'
@@ -24,6 +24,8 @@ export interface ReleasePartsInit {
   /** Whether the running image or configuration is on trial, and may still be rolled back automatically. */
   readonly isOnTrial: () => Promise<boolean>
   readonly restart: Pick<MachineReboot, 'isUnderWay' | 'begin' | 'cancel' | 'perform'>
+  /** Tries the staged configuration in the running system. Left out: every change is a reboot. */
+  readonly reload?: { actionOf(): Promise<RolloutAction>; start(): Promise<void> }
   /** Names the last rolling restart for which this machine has rebooted. */
   readonly restarted: TextFile
   readonly say: (line: string) => void
@@ -69,7 +71,14 @@ export function releasesOfMachine(init: ReleasePartsInit): Omit<Installations, '
         before += release.bytes
       }
     },
-    async restart(releases) {
+    async actionOf(releases) {
+      const { image, config } = releases
+      if (init.reload === undefined || config === null || (await isRestartDue(releases))) return 'reboot'
+      const hasImage = image === null || (await init.image.look(image)).state === 'done'
+      return hasImage ? init.reload.actionOf() : 'reboot'
+    },
+    async restart(releases, action = 'reboot') {
+      if (init.reload !== undefined && action !== 'reboot') return init.reload.start()
       await init.restart.begin()
       try {
         await startReady(releases)

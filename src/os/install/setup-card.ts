@@ -1,3 +1,4 @@
+import { onMachine } from '../../system/hardware.ts'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -41,7 +42,9 @@ export async function setUpCard(
   { root, directory, device, sources, isTemplate, say }: CardSetup,
   installer: InstallerComponents = createInstaller(),
 ): Promise<void> {
-  const { options } = readInstallOptions(readConfig(sources, 'machine').config?.machine.install)
+  const { options } = readInstallOptions(
+    readConfig(onMachine(sources, root), 'machine').config?.machine.install,
+  )
   if (options.encrypt !== 'none')
     throw cannotEncrypt(
       isTemplate

@@ -1,3 +1,4 @@
+import { matchesAny, type Patterns } from '../../core/model/patterns.ts'
 import type { DiskFacts } from './disk-facts.ts'
 
 export type DiskKind = 'nvme' | 'ssd' | 'hdd' | 'usb' | 'mmc' | 'virtio'
@@ -11,8 +12,6 @@ export interface DiskSelector {
   readonly serial?: Patterns
   readonly path?: Patterns
 }
-
-type Patterns = string | readonly string[]
 
 export function kindOf({ transport, isRotational }: DiskFacts): DiskKind {
   const bus = (['nvme', 'usb', 'mmc', 'virtio'] as const).find((each) => each === transport)
@@ -35,9 +34,9 @@ export function selects(selector: DiskSelector, disk: DiskFacts): boolean {
     (kind === undefined || kind === kindOf(disk)) &&
     (min_size === undefined || disk.sizeBytes >= sizeBytes(min_size)) &&
     (max_size === undefined || disk.sizeBytes <= sizeBytes(max_size)) &&
-    matches(model, [disk.model]) &&
-    matches(serial, [disk.serial]) &&
-    matches(path, disk.aliases)
+    matchesAny(model, [disk.model]) &&
+    matchesAny(serial, [disk.serial]) &&
+    matchesAny(path, disk.aliases)
   )
 }
 
@@ -49,14 +48,6 @@ export function isWritableDisk({ type, sizeBytes: bytes, readOnly, isBootMedium,
 /** Whether no other disk can take the place of the selected one by chance. */
 export function namesOneDisk({ serial, path }: DiskSelector): boolean {
   return [serial, path].some((patterns) => patterns !== undefined && !String(patterns).includes('*'))
-}
-
-function matches(patterns: Patterns | undefined, values: readonly string[]): boolean {
-  if (patterns === undefined) return true
-  return [patterns].flat().some((pattern) => {
-    const source = pattern.replaceAll(/[$()+.?[\\\]^{|}]/g, String.raw`\$&`).replaceAll(/\*+/g, '.*')
-    return values.some((value) => new RegExp(`^${source}$`, 'i').test(value))
-  })
 }
 
 /** As in Kubernetes, `G` and `GB` are decimal, and `Gi` and `GiB` binary. */

@@ -113,6 +113,8 @@ export const systemPaths = {
   ...machineMarks,
   /** The running image, without the changes that the overlay in memory holds. */
   image: '/run/muster/root',
+  /** The initrd leaves it there. */
+  busybox: '/run/muster/busybox',
   /** The image's archives of container images. */
   airgap: '/usr/lib/muster/airgap',
   /** Exists in a live system that booted from the network. Holds `named` if the operator named this machine. */

@@ -1,8 +1,9 @@
+import { onMachine } from '../../system/hardware.ts'
 import { readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import type { ConfigSource, Diagnostic } from '../../config/index.ts'
 import {
-  isSameForMember,
+  actionFor,
   machineKeysChanged,
   readConfig,
   siteFileOf,
@@ -86,6 +87,19 @@ export class SiteConfig {
     return siteFileOf(sources) ?? sources.find(({ path }) => path === this.#places.path)
   }
 
+  /** The configuration that waits for its trial, or is on trial. */
+  async staged(): Promise<TriedConfig | undefined> {
+    const { candidate } = await this.records()
+    return candidate
+      ? { path: (await this.own())?.path ?? this.#places.path, text: candidate.text }
+      : undefined
+  }
+
+  /** All files as they are on the disk. */
+  sources(): Promise<readonly ConfigSource[]> {
+    return this.#places.sources()
+  }
+
   /** The token in the file that a rollout has last replaced, if it is of this network. */
   async previousToken(networkId: Hash): Promise<NetworkToken | undefined> {
     const own = await this.own()
@@ -165,6 +179,7 @@ export class SiteConfig {
       const detail = 'another configuration is on trial until its health check finishes'
       throw new MusterError('ERR_RELEASE_NOT_READY', { detail })
     }
+    await this.#retireImported()
     const isSame = await this.#check(text)
     if (isSame) await this.#replaceOwn(text)
     await this.#change((records) => {
@@ -243,6 +258,21 @@ export class SiteConfig {
     if (own !== undefined && siteText(own.text) !== text)
       await this.#places.open(`${path}.former`).save(own.text)
     await this.#places.open(path).save(text)
+    await this.#retireImported()
+  }
+
+  /** Empties the node's files that a rule repeats. Otherwise they would override a later change of that rule. */
+  async #retireImported(): Promise<void> {
+    const { open, reader } = this.#places
+    const sources = await this.#places.sources()
+    if (sources.length < 2) return
+    const imported = readConfig(sources, reader).rules?.imported ?? []
+    for (const { path, text } of sources.filter((source) => imported.includes(source.path))) {
+      await open(`${path}.imported`).save(text)
+      await open(path).save(
+        '#cloud-config\n# A rule under `machines:` in the site file has replaced this file.\n',
+      )
+    }
   }
 
   /** Refuses a configuration that would take this node out of its cluster. Returns true if it changes nothing here. */
@@ -253,10 +283,12 @@ export class SiteConfig {
     const [lost] = machineKeysChanged(own?.text ?? '', text)
     if (own !== undefined && lost !== undefined)
       throw refused(
-        `it changes ${lost}, which is a per-node setting: move that key from ${basename(own.path)} to another file on the node`,
+        `it changes ${lost}, which is a per-node setting: put that key into a rule under \`machines:\``,
       )
     const next = readConfig(withSiteFile(sources, { path: own?.path ?? path, text }), reader)
     if (next.config === undefined) throw refused(errorLocations(next.diagnostics))
+    const [conflict] = next.rules?.conflicts ?? []
+    if (conflict !== undefined) throw refused(conflict)
     const before = readConfig(sources, reader).config
     // An argument that a rollback has taken away must not block other changes.
     const earlier = wantedArguments(before?.machine.install)
@@ -273,7 +305,7 @@ export class SiteConfig {
     const [present, later] = [before.token, token].map((each) => each && networkOf(each))
     if (present !== undefined && later !== undefined && present !== later)
       throw refused('its token belongs to another network')
-    return isSameForMember(before, next.config, reader)
+    return actionFor(before, next.config, reader) === 'nothing'
   }
 }
 
@@ -302,7 +334,7 @@ export function siteConfigOfMachine(root: string): SiteConfig {
       const files = (await namesIn(directory))
         .filter((name) => isYaml(name))
         .map((name) => join(directory, name))
-      return readAll(files.length === 0 ? [directory] : files)
+      return onMachine(await readAll(files.length === 0 ? [directory] : files), root)
     },
     path: join(directory, '20_medium.yaml'),
     open: (path) => createTextFile(path, 0o600),

@@ -9,7 +9,7 @@ import { parseOperatorKey } from '../../../src/adapters/crypto/operator-key.ts'
 import { newOperatorKey } from '../../../src/components/keys.ts'
 import { openOwnDisk } from '../../../src/components/own-disk.ts'
 import { k3sWhereAllowed } from '../../../src/components/without-k3s.ts'
-import { isSameForMember, readConfig } from '../../../src/config/index.ts'
+import { actionFor, readConfig } from '../../../src/config/index.ts'
 import { DataDisks } from '../../../src/os/boot/data-disks.ts'
 import { factsOf } from '../../../src/os/disk/disk-facts.ts'
 import { installRule } from '../../../src/os/install/install-options.ts'
@@ -270,6 +270,6 @@ describe('the configuration of disks', () => {
     const [, example] = readFileSync(new URL('../../../docs/guides/disks.md', import.meta.url), 'utf8').split(
       /```(?:yaml\ninstall:)?/,
     )
-    expect(isSameForMember(read('{}').config!, read(example!).config!, 'machine')).toBe(false)
+    expect(actionFor(read('{}').config!, read(example!).config!, 'machine')).toBe('reboot')
   })
 })

@@ -1,6 +1,6 @@
 import type { SiteNode, SiteResource } from '../../../api/site-resources.ts'
 import { isFinal } from '../../../apps/record.ts'
-import { clipped, listMax } from '../../../api/report-limits.ts'
+import { clipped, listMax, sentenceLengthMax } from '../../../api/report-limits.ts'
 import {
   hasNoK3s,
   nodeUnreachable,
@@ -116,6 +116,7 @@ function unreachable(name: string, from: string): Words {
 function found(rule: Rule, { reason, message, hint }: Words, node?: SiteNode): Found {
   const { name, severity } = rule
   const advice = hint.includes('`muster ') ? hint : `${hint} \`muster status --all\` shows more.`.trim()
+  const machine = node?.machine && !message.includes(node.machine) ? ` The machine: ${node.machine}.` : ''
   const problem = {
     id: `${name}/${node?.nodeId ?? reason}`,
     name,
@@ -123,7 +124,7 @@ function found(rule: Rule, { reason, message, hint }: Words, node?: SiteNode): F
     reason,
     nodeId: node?.nodeId ?? '',
     node: node?.name ?? '',
-    message: clipped(message),
+    message: clipped(message, sentenceLengthMax - machine.length) + machine,
     hint: clipped(advice),
   }
   return { rule, problem }

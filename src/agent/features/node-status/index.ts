@@ -61,7 +61,8 @@ export function nodeStatusFeature(
       reason,
       message: scrub(message),
     }))
-    if (await kubernetes.nodeStatus.publish(name, labels, written)) published = { summary, at: time.now() }
+    if (await kubernetes.nodeStatus.publish(name, labels, written, context.config.labels))
+      published = { summary, at: time.now() }
   }
 
   async function recordEvents(name: string): Promise<void> {

@@ -27,7 +27,7 @@ export interface ConfigOnlyInit {
 /** Installs configurations only. The operating system is managed by something else. */
 export function configOnlyInstallations({ site, checkHealth, restartAgent }: ConfigOnlyInit): Installations {
   return {
-    keepsPods: true,
+    actionOf: async () => 'agent',
     look: async ({ image, config, restart }) => {
       if (await site.isOnTrial()) return { state: 'trial', detail: '' }
       const found = config && (await site.look(config))

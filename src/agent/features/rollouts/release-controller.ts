@@ -1,6 +1,6 @@
 import type { Hash } from '../../../core/model/ids.ts'
-import type { ReleaseState, SystemIntent, SystemReport } from '../../../core/model/rollout.ts'
-import { heldBy } from '../../../core/model/rollout.ts'
+import type { ReleaseState, RolloutAction, SystemIntent, SystemReport } from '../../../core/model/rollout.ts'
+import { heldBy, withoutReboot } from '../../../core/model/rollout.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import type {
   Distribution,
@@ -38,6 +38,16 @@ const pollIntervalMs: Readonly<Record<ReleaseState, number>> = {
   foreign: 3_600_000,
 }
 
+/** A trial without a reboot usually ends within moments, so it is polled this often, for this long. */
+const quickPoll = { everyMs: 200, forMs: 10_000 }
+
+const actionTexts: Readonly<Record<RolloutAction, string>> = {
+  live: 'changing the running system',
+  agent: 'restarting the agent',
+  k3s: 'restarting k3s and the agent',
+  reboot: 'rebooting',
+}
+
 /** How often a node that does not reboot because its pods fail checks them again. */
 const podsRetryMs = 5_000
 
@@ -66,12 +76,13 @@ export interface ReleaseControllerInit
 }
 
 /**
- * Prepares the releases of a rollout, and reboots into them when the plan gives this node a lease. All state is read
+ * Prepares the releases of a rollout, and applies them when the plan gives this node a lease. All state is read
  * from the disk, so a process that is killed at any point resumes where it was.
  *
  * ```
  *   poll ──▶ getting ── prepare ──┐
  *    ▲  └──▶ ready ── lease ──▶ drain ──▶ reboot: cannot be cancelled from here on
+ *    │                    └──▶ trial in the running system ──▶ poll
  *    └── after a delay, or when the intent changes
  * ```
  */
@@ -108,6 +119,7 @@ export class ReleaseController implements MachineSystem, Controller {
   #failedRestarts = 0
   /** After a failed reboot, the node leaves the lease to others until then. */
   #backoffUntil = 0
+  #quickUntil = 0
   #preparing = new AbortController()
 
   constructor(init: ReleaseControllerInit) {
@@ -212,13 +224,17 @@ export class ReleaseController implements MachineSystem, Controller {
     const releases = releasesOf(intent)
     if (time.now() < this.#backoffUntil) return this.#backoffUntil - time.now()
     const found = await installations.look(releases)
+    const action = found.state === 'ready' ? await installations.actionOf?.(releases) : undefined
     if (!this.#isRequested(releases)) return 0
     if (found.state === 'getting') return this.#prepare(releases, pass)
     this.#attempts = this.#retryAt = 0
     this.#downloadError = ''
-    const delayMs = this.#setStatus(found)
+    const delayMs = this.#setStatus(
+      action && action !== 'reboot' ? { ...found, detail: withoutReboot } : found,
+    )
     const lease = this.#usableLease()
-    return found.state === 'ready' && lease !== null ? this.#restart(releases, lease, pass) : delayMs
+    if (found.state === 'ready' && lease !== null) return this.#restart(releases, lease, pass, action)
+    return found.state === 'trial' && time.now() < this.#quickUntil ? quickPoll.everyMs : delayMs
   }
 
   #usableLease(): number | null {
@@ -266,21 +282,29 @@ export class ReleaseController implements MachineSystem, Controller {
   }
 
   /**
-   * Drains the node and reboots, unless the lease is withdrawn first. Every report names the lease throughout, so that
+   * Begins the trial, for a reboot after a drain, unless the lease is withdrawn first. Every report names the lease throughout, so that
    * the core gives it to no other node.
    */
-  async #restart(releases: Releases, lease: number, pass: Pass): Promise<number> {
+  async #restart(
+    releases: Releases,
+    lease: number,
+    pass: Pass,
+    action: RolloutAction = 'reboot',
+  ): Promise<number> {
     const { installations, node, logger, time, holds } = this.#init
     const isRequested = (): boolean => this.#isRequested(releases) && this.#usableLease() === lease
     this.#lease = lease
     this.#sendReport()
-    await this.#awaitBackup(isRequested, pass)
-    await this.#awaitPods(isRequested, pass)
+    // Accounts do not concern the cluster, and a stolen key must be removable while pods fail.
+    if (action !== 'live') {
+      await this.#awaitBackup(isRequested, pass)
+      await this.#awaitPods(isRequested, pass, action === 'reboot' ? '' : withoutReboot)
+    }
     await holds?.refresh()
     const drainUntil = time.now() + drainMsMax
     while (isRequested()) {
       const { isOver, message } =
-        installations.keepsPods === true
+        action !== 'reboot'
           ? { isOver: true, message: 'Pods keep running.' }
           : node.restart(drainMsDefault, { hasWaited: true })
       if (!isOver && time.now() < drainUntil) {
@@ -289,16 +313,17 @@ export class ReleaseController implements MachineSystem, Controller {
       }
       await holds?.refresh()
       if (!isRequested()) break
-      logger.info(
-        { reason: 'Restarting' },
-        `${installations.keepsPods === true ? 'restarting the agent' : 'rebooting'} to apply the rollout. ${message}`,
-      )
+      logger.info({ reason: 'Restarting' }, `${actionTexts[action]} to apply the rollout. ${message}`)
       this.#isRestarting = true
       try {
-        if (installations.keepsPods !== true) await this.#init.distribution?.handOver?.()
+        if (action === 'reboot' || action === 'k3s') await this.#init.distribution?.handOver?.()
         // A reboot ends this process, and never returns.
-        await Promise.race([installations.restart(releases), aborted(this.#init.signal)])
-        return 0
+        await Promise.race([installations.restart(releases, action), aborted(this.#init.signal)])
+        if (action === 'reboot') return 0
+        this.#isRestarting = false
+        this.#quickUntil = time.now() + quickPoll.forMs
+        if (this.#isRequested(releases)) this.#status = { state: 'trial', detail: '' }
+        break
       } catch (error) {
         // Nothing has changed, so another node can take the lease.
         this.#isRestarting = false
@@ -309,7 +334,7 @@ export class ReleaseController implements MachineSystem, Controller {
         break
       }
     }
-    node.stay('restart')
+    if (action === 'reboot') node.stay('restart')
     this.#lease = null
     this.#sendReport()
     return 0
@@ -327,14 +352,14 @@ export class ReleaseController implements MachineSystem, Controller {
   }
 
   /** Keeps the lease meanwhile, so that the rollout stops here. */
-  async #awaitPods(isRequested: () => boolean, pass: Pass): Promise<void> {
+  async #awaitPods(isRequested: () => boolean, pass: Pass, usual: string): Promise<void> {
     const { time, board } = this.#init
     const since = time.now()
     while (isRequested()) {
       const blocker = await board?.blockerOf({ kind: 'reboot' }, time.now() - since)
       if (!isRequested()) return
       const failure = this.#podFailure?.() ?? (blocker && `waiting for ${blocker.title}`)
-      this.#setStatus({ state: 'ready', detail: failure === undefined ? '' : `postponed: ${failure}` })
+      this.#setStatus({ state: 'ready', detail: failure === undefined ? usual : `postponed: ${failure}` })
       if (failure === undefined) return
       await pass.pause(podsRetryMs)
     }

@@ -12,7 +12,14 @@ import type { Question, Request } from './wire.ts'
 import { hopsMax, requestCodec, responseCodec } from './wire.ts'
 
 /** A client waits 10 s for its agent. A support request reads the system's journal. */
-const timeoutsMs = { report: 3_000, alerts: 3_000, fleet: 3_000, ingresses: 3_000, support: 8_000 } as const
+const timeoutsMs = {
+  report: 3_000,
+  alerts: 3_000,
+  fleet: 3_000,
+  ingresses: 3_000,
+  machine: 3_000,
+  support: 8_000,
+} as const
 
 /** What a peer may ask for: a request costs 1, and so does every 16 KiB of the response. */
 const allowance = { perSecond: 20, burst: 400, bytes: 16 * 1_024 }

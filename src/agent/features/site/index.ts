@@ -23,6 +23,7 @@ export function siteFeature(
   { journal, scrub, secrets }: EventsFeature,
   { protection }: EncryptionFeature,
   applications: SiteObserverInit['applications'],
+  describe?: SiteObserverInit['describe'],
 ): Serving<'site' | 'events' | 'plans' | 'support'> & { readonly observer: SiteObserver } {
   const { root, view, time } = context
   const site = new SiteObserver({
@@ -31,6 +32,7 @@ export function siteFeature(
     usage: () => readUsage(root),
     protection,
     applications,
+    describe,
     entries: () => journal.entries,
     scrub,
     support: async () => {

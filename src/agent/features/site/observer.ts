@@ -45,6 +45,8 @@ export interface SiteObserverInit extends Uses<'view' | 'time' | 'status'> {
   readonly usage: () => MachineUsage | null
   readonly protection?: () => MachineProtection | undefined
   readonly applications?: (() => SiteResource['applications']) | undefined
+  /** As `SiteNode.machine`; empty if unknown. */
+  readonly describe?: ((id: NodeId) => string) | undefined
   /** This node's events. The same list as long as there is no new one. */
   readonly entries: () => readonly Entry[]
   readonly support: () => Promise<SupportFiles>
@@ -61,7 +63,7 @@ export class SiteObserver {
   #report: { readonly report: NodeReport; readonly at: Instant } | undefined
   #support: Promise<SupportFiles> | undefined
   #eventsWantedAt = Number.NEGATIVE_INFINITY
-  readonly #topics = new Map<Topic, () => object>()
+  readonly #topics = new Map<Topic, () => object | Promise<object>>()
   #cancelForgetting: (() => void) | undefined
 
   constructor(init: SiteObserverInit) {
@@ -95,14 +97,14 @@ export class SiteObserver {
 
   /** From what is known now. */
   site(): SiteResource {
-    const { time, scrub } = this.#init
+    const { time, scrub, describe } = this.#init
     const status = this.#init.status()
     const own = { outcome: 'answered', last: this.#ownReport(() => status) } as const
     const view = this.#init.view()
     const heard = (id: NodeId) => (id === view.self ? own : this.#survey.heard(id))
     const applications = this.#init.applications?.() ?? []
     return {
-      ...presentSite({ view, status, heard, timeMs: time.wallMs(), scrub }),
+      ...presentSite({ view, status, heard, timeMs: time.wallMs(), scrub, describe }),
       ...(applications.length > 0 && { applications }),
     }
   }
@@ -137,7 +139,7 @@ export class SiteObserver {
     return this.#exchange.ask({ to, kind: topic, events: null }, codec)
   }
 
-  serve(topic: Topic, answer: () => object): void {
+  serve(topic: Topic, answer: () => object | Promise<object>): void {
     this.#topics.set(topic, answer)
   }
 

@@ -49,6 +49,7 @@ export interface SiteInput {
   readonly timeMs: number
   /** Takes secrets out of the texts in records. */
   readonly scrub?: (text: string) => string
+  readonly describe?: ((id: NodeId) => string) | undefined
 }
 
 /** How often each node is asked while anyone looks: at most 2 requests a second, in a site of any size. */
@@ -153,7 +154,7 @@ function memberOf(view: NodeView, id: NodeId): MemberView | undefined {
 }
 
 function nodeOf(
-  { view, heard, scrub = same }: SiteInput,
+  { view, heard, scrub = same, describe }: SiteInput,
   nodeId: NodeId,
   name: string,
   holders: AddressHolders,
@@ -171,6 +172,7 @@ function nodeOf(
     whole && isStalled ? { ...whole, problems: diskProblemsIn(answer), waiting: [], paths: [] } : whole
   const heardAt = answer?.last?.at ?? (member && (view.lastHeard(nodeId) ?? member.since))
   const hosts = reachableFirst(hostsOf(record), (address) => isOfOthers(holders, address, nodeId))
+  const machine = describe?.(nodeId)
   const node = {
     nodeId,
     name: clippedWord(name),
@@ -182,6 +184,7 @@ function nodeOf(
     zone: clippedWord(record?.facts.zone ?? ''),
     address4: assignment?.address4 ?? '',
     address6: assignment?.address6 ?? '',
+    ...(machine && { machine }),
     addresses: hosts.slice(0, listMax).map(clippedWord),
     version: clippedWord(announced(record?.facts.version ?? '').version),
     k3sVersion: clippedWord(record?.facts.k3sVersion ?? ''),

@@ -41,7 +41,7 @@ export const supportLengthMax = 100_000
 export const hopsMax = 32
 
 /** A question that another feature answers. */
-export type Topic = 'alerts' | 'fleet' | 'ingresses'
+export type Topic = 'alerts' | 'fleet' | 'ingresses' | 'machine'
 
 /** What one node wants to know of another. */
 export interface Question {
@@ -92,7 +92,7 @@ export const requestCodec: Codec<Request> = struct({
   question: struct({
     to: nodeId,
     nonce: bytes(16),
-    kind: oneOf('report', 'support', 'alerts', 'fleet', 'ingresses'),
+    kind: oneOf('report', 'support', 'alerts', 'fleet', 'ingresses', 'machine'),
     events: nullable(struct({ limit: integer(1, sentEntriesMax), run: text(12), sequence: integer() })),
   }),
   hops: integer(0, hopsMax),

@@ -27,6 +27,7 @@ export function statusFeature(
   events: EventsFeature,
   apiAddress: ApiAddressFeature | undefined,
   services?: ServicesFeature,
+  whereabouts = (): readonly string[] => [],
 ): Serving<'livez' | 'readyz' | 'status' | 'watch' | 'why' | 'conditions' | 'controllers'> {
   const { agent, view, status, dates, runtime, notifier } = context
   const resource = (): StatusResource =>
@@ -75,7 +76,11 @@ export function statusFeature(
       },
       'GET /v1/status': () => dates.addTo(resource()),
       'GET /v1/watch': (_, response) => watch(context, resource, response),
-      'GET /v1/why': () => ({ apiVersion, kind: 'Why', items: why(status(), context.now()) }),
+      'GET /v1/why': () => ({
+        apiVersion,
+        kind: 'Why',
+        items: [...why(status(), context.now()), ...whereabouts()],
+      }),
       'GET /v1/conditions': () => dates.addTo(presentConditions(view(), status())),
       'GET /v1/controllers': () => ({ apiVersion, kind: 'ControllerList', items: runtime.items }),
     },

@@ -44,7 +44,10 @@ export interface VolumesFeature extends Serving<'volumes'> {
 }
 
 /** Knows the local volumes. The code that saves and moves them is loaded once there are any. */
-export function volumesFeature(context: Context, shared: Pick<Parts, 'board' | 'audit'>): VolumesFeature {
+export function volumesFeature(
+  context: Context,
+  shared: Pick<Parts, 'board' | 'audit' | 'diskAlarm'>,
+): VolumesFeature {
   const { root, config, kubernetes, time, view, logger, guardReset } = context
   const cache = new JsonCache<readonly LocalVolume[]>(join(root, config.stateDirectory, 'volumes.json'))
   const inventory = new VolumeInventory({

@@ -43,6 +43,7 @@ export const tools: readonly Tool[] = [
   { programs: 'zstd', package: 'zstd', feature: 'network boot, if the modules are compressed with it' },
   { programs: 'tar', package: 'tar', feature: 'moves of volumes from a full disk' },
   { programs: 'keepalived', package: 'keepalived', feature: 'a virtual IP' },
+  { programs: 'smartctl', package: 'smartmontools', feature: 'alerts about failing disks' },
   { programs: 'mkfs.xfs xfs_repair', package: 'xfsprogs', feature: 'XFS' },
   {
     programs: 'cryptsetup',

@@ -199,10 +199,11 @@ export class Copies {
     const serialAt = ({ id }: Peer): number =>
       copies.find((one) => one.holder === id && !one.isDamaged && one.catalog.id === catalog.id)?.catalog
         .serial ?? 0
-    // Holders stay holders. Then come other zones, and last a witness, whose disk is small.
+    // Holders with sound disks stay holders. Then come other zones, and last a witness, whose disk is small.
     const rank = (peer: Peer): string =>
-      [serialAt(peer) === 0, peer.isWitness, peer.zone === peers.own?.zone].map(Number).join('') +
-      sha256(peer.id + catalog.volume)
+      [peer.hasFailingDisk === true, serialAt(peer) === 0, peer.isWitness, peer.zone === peers.own?.zone]
+        .map(Number)
+        .join('') + sha256(peer.id + catalog.volume)
     const queue = nodes
       .filter(({ id, isLeaving }) => id !== self && !isLeaving)
       .toSorted((a, b) => (rank(a) < rank(b) ? -1 : 1))

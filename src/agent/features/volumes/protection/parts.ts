@@ -39,6 +39,8 @@ export interface Parts
   readonly computer: Computer
   readonly board: OperationBoard
   readonly audit: Audit
+  /** Each new text is a reason to back up this node's volumes now. */
+  readonly diskAlarm?: () => string
 }
 
 /** Whether an operator's computer is the only other place for backups. */

@@ -1,3 +1,4 @@
+import { diskClassOf } from '../../../../core/model/shown-machine.ts'
 import { randomBytes } from 'node:crypto'
 import { z } from 'zod'
 import { accessOf } from '../../../../core/model/access.ts'
@@ -36,6 +37,7 @@ export interface Peer {
   readonly isServer: boolean
   readonly isWitness: boolean
   readonly isLeaving: boolean
+  readonly hasFailingDisk?: boolean
   /** True for this node, and never for one that is apart. */
   readonly isConnected: boolean
   /** It follows another cluster or epoch. The sides of a split site leave each other's volumes alone until `muster heal`. */
@@ -86,6 +88,7 @@ export class Peers {
           zone: record?.facts.zone ?? '',
           isServer: role === 'control-plane',
           isWitness: record !== undefined && isWitness(record),
+          hasFailingDisk: record !== undefined && diskClassOf(record) === 'failing',
           isLeaving: liveness === 'left',
           isConnected: isLinked && !isApart,
           isApart,

@@ -29,6 +29,8 @@ export class Schedule {
     { readonly fault: Fault; readonly count: number; readonly retryAt: number }
   >()
   #seenAt: ReadonlyMap<string, number> = new Map()
+  /** By path: the alarm of the disk during which it was last backed up. */
+  readonly #savedDuring = new Map<string, string>()
 
   constructor(
     parts: Parts & { readonly taker: Taker; readonly copies: Copies; readonly surveyor: Surveyor },
@@ -51,7 +53,9 @@ export class Schedule {
     for (const volume of own) {
       const { name, path, annotations } = volume
       const last = backupsIn(taker.current(name)?.catalog ?? { snapshots: [] }).at(-1)
+      const alarm = this.#parts.diskAlarm?.() ?? ''
       const isFresh =
+        (alarm === '' || alarm === this.#savedDuring.get(path)) &&
         last?.directory === basename(path) &&
         Math.abs(time.wallMs() / 1_000 - last.takenAt) < policyOf(annotations).everySeconds
       if (
@@ -143,12 +147,14 @@ export class Schedule {
     work: Work,
   ): Promise<readonly Taken[]> {
     const { locks, taker } = this.#parts
+    const alarm = this.#parts.diskAlarm?.() ?? ''
     try {
       const taken = await locks.hold(
         group.map(({ name }) => name),
         work.signal,
         () => taker.take(group, purpose, work),
       )
+      for (const { path } of group) this.#savedDuring.set(path, alarm)
       for (const volume of group) await this.#note('backup', volume, undefined)
       return taken
     } catch (error) {

@@ -68,9 +68,10 @@ export function chooseTarget(
     Number(
       survey.copies.some(({ holder, catalog }) => holder === id && catalog.claim === subjects[0]?.origin),
     )
+  const fails = ({ hasFailingDisk }: Peer): number => Number(hasFailingDisk === true)
   const [best] = others
     .filter(({ name }) => fitting.some((node) => node.name === name))
-    .toSorted((a, b) => holds(b) - holds(a) || b.spareBytes - a.spareBytes)
+    .toSorted((a, b) => fails(a) - fails(b) || holds(b) - holds(a) || b.spareBytes - a.spareBytes)
   if (best) return best
   throw failure(
     `its pods cannot run on ${intent.to ?? 'any other node'}`,
