@@ -12,7 +12,7 @@ import { measureAppApply, measureAppTransfer } from './bench/app-release.ts'
 import { measureApplication } from './bench/application.ts'
 import { measureBucket } from './bench/bucket.ts'
 import { measureFormation } from './bench/cluster.ts'
-import { measureAppObjects, measureCommands, measurePause } from './bench/everyday.ts'
+import { measureAppObjects, measureCommands, measureNewKey, measurePause } from './bench/everyday.ts'
 import type { Figure } from './bench/figures.ts'
 import { formatFigures, overRuns } from './bench/figures.ts'
 import { measureFleet } from './bench/fleet.ts'
@@ -83,6 +83,7 @@ const measurements: Readonly<Record<string, () => Promise<readonly Figure[]> | r
   commands: () => measureCommands(runs, k3s),
   'app-objects': () => measureAppObjects(runs, k3s),
   pause: () => measurePause(runs, k3s),
+  'new-key': () => measureNewKey(runs, k3s),
   gossip: () => measureGossip(300),
   simulator: () => measureSimulator(1_000),
   large: () => measureLargeSite(bundle, nodes, seconds),

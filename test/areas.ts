@@ -64,6 +64,10 @@ const hardware: Readonly<Record<string, Area>> = {
     paths: ['src/os/boot/{network-files,plan-network,wifi}.ts', 'src/os/rootfs/**/*{.network,wifi*}'],
     parts: ['vm-links'],
   },
+  'lan-addresses': {
+    paths: ['src/os/boot/lan-links.ts', 'src/system/hardware.ts', 'src/adapters/machine/locate.ts'],
+    parts: ['vm-unlike-machines'],
+  },
   'boot-units': { paths: ['src/os/rootfs/**/*.{service,socket,mount}'], parts: ['vm-three-machines'] },
   architectures: {
     paths: ['src/os/image/{emulator.ts,with-emulator.sh}', 'src/os/releases/image-set*.ts'],

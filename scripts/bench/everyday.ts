@@ -1,11 +1,14 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { readIfPossible } from '../../src/system/files.ts'
+import { operatorKeyOf } from '../../src/lab/operator.ts'
 import { chartOf } from '../../src/apps/chart.ts'
 import { parseObjects } from '../../src/apps/objects.ts'
 import { MusterClient } from '../../src/client/client.ts'
 import type { Lab } from '../../src/lab/lab.ts'
-import { folderOf, succeed, write } from '../../test/lab/application/hello.ts'
+import { curlHello, folderOf, succeed, write } from '../../test/lab/application/hello.ts'
 import { ownArchitecture } from '../../test/support/container-image.ts'
 import { compared, type Figure, repeated } from './figures.ts'
 import { installHello, onSite } from './hello-site.ts'
@@ -128,7 +131,67 @@ export function measurePause(runs: number, k3s?: string): Promise<readonly Figur
         goal: { of: 'max', most: 1 },
         values,
       })
+      // An idle volume is not paused at all.
+      const writer = setInterval(() => writeFileSync(join(directory, 'busy'), String(Date.now())), 100)
+      const busy = await repeated(runs, backUp).finally(() => clearInterval(writer))
+      figures.push({
+        what: '  beside one that keeps changing',
+        unit: 's',
+        goal: { of: 'max', most: 1 },
+        values: busy,
+      })
     }
     return figures
+  })
+}
+
+/** From the start of `config apply` until a new SSH key is where sshd reads it on three nodes, while a client is served. */
+export function measureNewKey(runs: number, k3s?: string): Promise<readonly Figure[]> {
+  return onSite({ nodes: 3, k3s }, async (lab) => {
+    await installHello(lab)
+    const path = join(lab.state.directory, 'next.yaml')
+    const config = (await lab.exec('h1', ['muster', 'config', 'site'])).stdout
+    const client = await lab.spawn('h1', [
+      'sh',
+      '-c',
+      `while sleep 0.1; do ${curlHello(lab)} -f -o /dev/null; echo $? >>${path}.codes; done`,
+    ])
+    const keys: string[] = []
+    const values = await repeated(runs, async () => {
+      keys.push(
+        `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl ${keys.length}`,
+      )
+      writeFileSync(path, `${config}ssh_authorized_keys: ${JSON.stringify(keys)}\nusers: [{name: root}]\n`, {
+        mode: 0o600,
+      })
+      const startedAt = performance.now()
+      const applied = lab.exec('h1', [
+        'muster',
+        'config',
+        'apply',
+        '--file',
+        path,
+        '--operator-key',
+        operatorKeyOf(lab.state),
+      ])
+      const hasKey = ({ root }: Lab['hosts'][number]): boolean =>
+        readIfPossible(join(root, 'etc/ssh/authorized_keys.d/root'))?.includes(keys.at(-1)!) === true
+      while (!lab.hosts.every(hasKey) && performance.now() - startedAt < 60_000) await sleep(50)
+      const seconds = (performance.now() - startedAt) / 1_000
+      const { code, stderr } = await applied
+      assert.equal(code, 0, stderr)
+      return seconds
+    })
+    await client.stop()
+    const codes = readFileSync(`${path}.codes`, 'utf8').trim().split('\n')
+    return [
+      { what: 'a new SSH key is on three nodes', unit: 's', goal: { of: 'max', most: 10 }, values },
+      {
+        what: `  failed requests, of ${codes.length}`,
+        unit: '',
+        goal: { of: 'max', most: 0 },
+        values: [codes.filter((code) => code !== '0').length],
+      },
+    ]
   })
 }

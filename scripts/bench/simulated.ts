@@ -19,7 +19,7 @@ export function measureGossip(machines: number): readonly Figure[] {
     sent: (_serial, _from, _to, message) =>
       void sent.set(message.kind, (sent.get(message.kind) ?? 0) + bytesOf(message) / machines),
   }
-  const { world, readyMs } = run(machines, formedMs, [watcher])
+  const { world, readyMs } = run(machines, formedMs, [watcher], 'all')
   const records = world.machines.reduce((sum, { core }) => sum + recordBytes(signedLike(core!.view().own)), 0)
   const total = [...sent.values()].reduce((sum, bytes) => sum + bytes)
   const largest = [...sent].toSorted(([, a], [, b]) => b - a).slice(0, 4)
@@ -39,12 +39,12 @@ export function measureGossip(machines: number): readonly Figure[] {
 /** The processor time in which so many nodes form and survive a power cut. */
 export function measureSimulator(machines: number): readonly Figure[] {
   const before = process.cpuUsage()
-  const { readyMs } = run(machines, formedMs + outageMs + backMs, [])
+  const { readyMs } = run(machines, formedMs + outageMs + backMs, [], 'own')
   const { user, system } = process.cpuUsage(before)
   assert.equal(readyMs.length, 2, 'the nodes are not ready after the power cut')
   return [
     {
-      what: `${machines} simulated nodes: until all know that all are ready`,
+      what: `${machines} simulated nodes: until all are ready and see all online`,
       unit: 's',
       values: [readyMs[0]! / 1_000],
     },
@@ -62,11 +62,15 @@ export function measureSimulator(machines: number): readonly Figure[] {
   ]
 }
 
-/** Returns the moments at which all nodes have become ready. The power fails after `formedMs`, if the run is longer. */
+/**
+ * Returns the moments at which all nodes have become ready. The power fails after `formedMs`, if the run is longer.
+ * @param phases whose readiness each node must know of
+ */
 function run(
   machines: number,
   durationMs: number,
   watchers: readonly Watcher[],
+  phases: 'own' | 'all',
 ): { readonly world: World; readonly readyMs: readonly number[] } {
   const cut = { at: `${formedMs / 1_000}s`, power_cut: 'all', for: `${outageMs / 1_000}s` }
   const timeline = durationMs > formedMs ? [cut] : []
@@ -80,9 +84,9 @@ function run(
   const at = (now: World): void => {
     world = now
     const isReady = now.machines.every(({ core }) => {
-      const { members = [] } = core?.glance().membership ?? {}
+      const { members = [], self } = core?.glance().membership ?? {}
       const isWell = ({ record, liveness }: (typeof members)[number]): boolean =>
-        liveness === 'alive' && record.phase === 'k3s-ready'
+        liveness === 'alive' && (record.phase === 'k3s-ready' || (phases === 'own' && record.nodeId !== self))
       return members.length === machines && members.every(isWell)
     })
     if (isReady && !wasReady) readyMs.push(now.timeline.now)

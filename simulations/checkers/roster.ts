@@ -7,7 +7,7 @@ import type { Finding } from './violations.ts'
  * S8: no address is held twice, and a node keeps its name and its addresses until it is retired: after its goodbye or
  * by the operator's order, when a majority of the voters has signed that it is gone, and when it is no server any more.
  * Who is banned needs no such signatures.
- * Its address is free for others from the next plan on.
+ * Its address is free for others from the next plan on. It leaves its LAN address only for that of a node that retires.
  * @param leavers nodes that ever said goodbye
  */
 export function rosterViolations(
@@ -16,7 +16,7 @@ export function rosterViolations(
   leavers: ReadonlySet<NodeId>,
 ): readonly Finding[] {
   const { assignments } = after.body
-  const held = assignments.flatMap(({ address4, address6 }) => [address4, address6])
+  const held = assignments.flatMap(({ address4, address6, lan }) => [address4, address6, lan ?? []].flat())
   const texts = new Set(held).size === held.length ? [] : ['one address is held twice']
   if (before !== undefined) {
     const own = new Map(assignments.map((one) => [one.nodeId, one]))
@@ -25,6 +25,11 @@ export function rosterViolations(
       const now = own.get(one.nodeId)
       if ((owners.get(one.address4) ?? one.nodeId) !== one.nodeId)
         texts.push(`${one.address4} goes from ${one.name} to another node at once`)
+      const isInherited = before.body.assignments.some(
+        ({ nodeId, lan }) => lan && lan === now?.lan && !own.has(nodeId),
+      )
+      if (one.lan && now && now.lan !== one.lan && !isInherited)
+        texts.push(`${one.name} moves from ${one.lan} to ${now.lan} on the LAN`)
       if (now === undefined) texts.push(...retirementViolations(before, after, one, leavers))
       else if (now.name !== one.name || now.address4 !== one.address4 || now.address6 !== one.address6)
         texts.push(`${one.name} at ${one.address4} becomes ${now.name} at ${now.address4}`)

@@ -52,6 +52,24 @@ export const plannerMutants: readonly Mutant[] = [
     seedsMax: 200,
   },
   {
+    name: 'lan-address-taken-early',
+    bug: 'a newcomer takes the LAN address of a node that is only silent',
+    file: 'src/core/planner/lan.ts',
+    find: 'const [given, predecessor] = [addresses.get(one.nodeId), predecessors.get(one.nodeId)]',
+    replace: `const predecessor = predecessors.get(one.nodeId)
+    const given = addresses.get(predecessor ?? one.nodeId)`,
+    also: [
+      {
+        file: 'src/core/planner/judge.ts',
+        find: 'judgeLan(parent, plan) ??',
+        replace: '',
+      },
+    ],
+    breaks: ['S8'],
+    exposure: { faults: 'hostile', nodes: 6, fixed: { lan: 9 } },
+    seedsMax: 200,
+  },
+  {
     name: 'silence-retires',
     bug: 'a machine that is off loses its name and its address, although nobody said that it is gone for good',
     file: 'src/core/planner/roster.ts',

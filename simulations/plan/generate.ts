@@ -112,6 +112,9 @@ export function generatePlan(options: GenerateOptions): Plan {
     patienceMs,
     crypto: seed % realEvery === realEvery - 1 ? 'real' : 'tagged',
   }
+  // The range may be too small. Older releases do not know the setting.
+  if (preset !== 'clean' && !has('upgrade') && !has('renew') && draw('has-lan').unit() < 0.3)
+    plan = { ...plan, lan: Math.min(200, Math.max(1, nodes - 1 + draw('lan').below(4))) }
   if (preset === 'disasters') return withDisasters(plan)
   if (preset === 'witness' && nodes > 1) plan = { ...plan, unlike: [{ node: nodes - 1, witness: true }] }
   if (has('configs')) plan = withConfigurations(plan, draw('configs'))

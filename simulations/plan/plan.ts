@@ -374,6 +374,8 @@ export const planSchema = z.object({
    * cluster of their own. Only for sites that are closed: elsewhere the token is the key.
    */
   strangers: z.array(z.object({ at: ms, how: lie, founds: z.boolean() })).optional(),
+  /** The size of the range in `muster.lan`. */
+  lan: z.number().int().min(1).max(200).optional(),
   /** Machines that are not like the others. */
   unlike: z.array(unlike).optional(),
   network: z.object({

@@ -12,7 +12,8 @@ import { makeIdentity } from './identity.ts'
 export function specOf(plan: Plan, index: number): ClusterSpec {
   const { controlPlane = plan.controlPlane } = unlikenessOf(plan, index) ?? {}
   const { timers } = plan
-  return { ...defaultSpec, controlPlane, timers: { ...defaultSpec.timers, ...timers } }
+  const lan = plan.lan && { addresses: `192.0.2.1-192.0.2.${plan.lan}`, prefix: 24, gateway: '', dns: [] }
+  return { ...defaultSpec, controlPlane, timers: { ...defaultSpec.timers, ...timers }, ...(lan && { lan }) }
 }
 
 /** The bootstrap setting of a plan, with machines by their keys. */

@@ -44,6 +44,24 @@ const neighbours: Readonly<Record<string, unknown>> = {
   'install.registry-auth.password': { 'install.registry-auth': { username: 'a', password: 'b' } },
   'upgrade.registry-auth.username': { 'upgrade.registry-auth': { username: 'a', password: 'b' } },
   'upgrade.registry-auth.password': { 'upgrade.registry-auth': { username: 'a', password: 'b' } },
+  'stages.boot.0.files.': { 'stages.boot.0.files.0.path': '/etc/one' },
+  'stages.boot.0.directories.': { 'stages.boot.0.directories.0.path': '/etc/one' },
+  'stages.boot.0.downloads.': {
+    'stages.boot.0.downloads.0': { path: '/etc/one', url: 'https://example.org/one' },
+  },
+  'stages.boot.0.systemctl.overrides.': {
+    'stages.boot.0.systemctl.overrides.0': { service: 'one', content: '[Unit]' },
+  },
+  'stages.boot.0.after': { 'stages.boot.0.name': 'other' },
+  ...Object.fromEntries(
+    ['ensure', 'delete'].map((verb) => [
+      `stages.boot.0.${verb}_entities.`,
+      {
+        [`stages.boot.0.${verb}_entities.0`]: { path: '/etc/group', entity: 'kind: group\ngroup_name: one' },
+      },
+    ]),
+  ),
+  'install.data_disks.': { 'install.data_disks.0': { name: 'one', mount: '/srv/one' } },
   'users.': { 'users.0.name': 'till' },
   'wifi.': { wifi: { ssid: 'shop', password: 'long-enough', country: 'PT' } },
   'write_files.': { 'write_files.0.path': '/etc/one' },
@@ -69,6 +87,19 @@ const values: Readonly<Record<string, unknown>> = {
   'install.registry-auth.auth': btoa('a:b'),
   'upgrade.registry-auth.auth': btoa('a:b'),
   'muster.lan.prefix': 23,
+  chpasswd: { users: [{ name: 'root', password: '$6$a$b' }] },
+  ssh_authorized_keys: [`${sshKey} other`],
+  'users.0.ssh_authorized_keys': [`${sshKey} other`],
+  'machines.0.match.mac': '02:00:5e:10:00:01',
+  'machines.0.match.device': 'usb:05e0:1200',
+  'stages.boot.0.after': ['other'],
+  'install.disk.path': '/dev/disk/by-path/pci-1',
+  'install.data_disks.0.disk.path': '/dev/disk/by-path/pci-1',
+  'stages.boot.0.users': { till: {} },
+  'stages.boot.0.authorized_keys': { root: [sshKey] },
+  'stages.boot.0.ensure_entities.0.entity': 'kind: group\ngroup_name: other',
+  'stages.boot.0.delete_entities.0.entity': 'kind: group\ngroup_name: other',
+  'install.source': 'oci:registry.example.org/os:1',
   'muster.roles': ['worker'],
   'muster.timers.probe_timeout': '400ms',
 }
@@ -98,6 +129,8 @@ function candidatesOf(key: string, schema: JsonSchema): readonly unknown[] {
     'DE',
     'Europe/Lisbon',
     'de_DE.UTF-8',
+    '8GB',
+    '/dev/sdb',
   ]
   const byType: Readonly<Record<string, readonly unknown[]>> = {
     boolean: [true, false],
@@ -183,10 +216,23 @@ it('no key is ignored in silence', () => {
 })
 
 it('each key applies live, at a reboot, or at an installation', async () => {
-  const classes = { nothing: 'at an installation, or never', spec: 'live, as a cluster setting' }
-  const lines = fates.map(
-    ({ key, fate }) => `${key}: ${fate in classes ? classes[fate as keyof typeof classes] : fate}\n`,
-  )
+  const classes: Readonly<Record<Fate, string>> = {
+    live: 'live',
+    agent: 'live, with a restart of the agent',
+    k3s: 'live, with a restart of k3s',
+    spec: 'live, as a cluster setting',
+    reboot: 'at a reboot',
+    nothing: 'at an installation',
+    refused: 'at an installation, or in a rule',
+    named: 'never, with a warning',
+    invalid: 'refused with every value that was tried',
+  }
+  const lines = fates
+    .filter(({ key }) => !withoutMeaning.test(key))
+    .map(
+      ({ key, fate }) => `${key}: ${classes[fate]}
+`,
+    )
   await expect(lines.join('')).toMatchFileSnapshot('../fixtures/classes-of-keys.txt')
 })
 
@@ -203,6 +249,7 @@ it('`config apply` signs every cluster setting, and `spec set` can write each to
   expect(settings.length).toBeGreaterThan(15)
   site.onOrder = ({ serial }) => ({ applied: serial, state: 'done', reason: 'Done', message: 'All have it.' })
   site.siteConfig = { text: textOf({}) }
+  site.change({ level: 6 })
   for (const { key, text } of settings) {
     site.spec = { networkId: networkOf(token)!, spec: defaultSpec }
     writeFileSync(path, text, { mode: 0o600 })

@@ -74,6 +74,7 @@ export class FakeSite {
     hint: '',
     items: ['h1', 'h2', 'h3', 'h4', 'h5'].map((name) => machine(name)),
   }
+  volumes: readonly object[] = []
   /** Public keys that the machines trust, in PEM. */
   imageKeys: readonly string[] = []
   /** What the machine that is asked says of its configuration and of the cluster's settings. */
@@ -108,6 +109,9 @@ export class FakeSite {
     this.agent.answer({
       '/v1/image-keys': () => ({ keys: this.imageKeys }),
       '/v1/rollout': () => this.rollout,
+      '/v1/machines': () => ({ items: [] }),
+      '/v1/volumes': () => ({ items: this.volumes }),
+      '/v1/apps': () => ({ items: [] }),
       '/v1/site-config': () => this.siteConfig,
       '/v1/access': () => ({ admission: 'open' }),
       '/v1/spec': () => ({ ...this.rollout, source: 'plan', operatorSerial: this.#specSerial, ...this.spec }),

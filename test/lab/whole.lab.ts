@@ -101,6 +101,36 @@ scenario('a move of the volume', async () => {
   expect(await ledgerHost()).toBe(to)
 })
 
+scenario("an SSH key, a node's own file and a mirror, without a reboot", async () => {
+  const boots = hosts.map(systemOf)
+  const logsIn = (host: number): Promise<string> =>
+    owner.on(
+      'laptop',
+      `ssh -i out/new -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null new@10.77.0.${host} sudo id -u || true`,
+    )
+  await owner.on('h2', "echo 'location: hall' >/config/cloud-config/50_own.yaml")
+  await whileWriting(owner.lab, async () => {
+    await owner.on(
+      'laptop',
+      `ssh-keygen -q -t ed25519 -N '' -f out/new; muster config import
+      sed -i "s|^users:|&\\n  - {name: new, groups: [admin], ssh_authorized_keys: ['$(cat out/new.pub)']}|" site.yaml
+      muster config apply`,
+    )
+    expect(await Promise.all([1, 2, 3].map(logsIn))).toEqual(['0', '0', '0'])
+    expect(await owner.on('h2', 'cat /config/cloud-config/50_own.yaml')).not.toContain('hall')
+    await owner.on('laptop', "sed -i '/name: new/d' site.yaml; muster config apply")
+    expect(await logsIn(1)).toBe('')
+    if (!isExhaustive) return
+    const file = "write_files: [{path: /etc/rancher/k3s/registries.yaml, content: 'mirrors: {}'}]"
+    await owner.on(
+      'laptop',
+      `echo "${file}" >>site.yaml; muster config apply; sed -i '$d' site.yaml; muster config apply`,
+    )
+  })
+  expect(await muster('get machines -o yaml')).toContain('description: hall')
+  expect(hosts.map(systemOf)).toEqual(boots)
+})
+
 scenario('an OS rollout', async () => {
   await muster(`iso --base ${owner.home}/1.1.0/muster.base ${k3sFlag}`)
   await whileWriting(owner.lab, () => muster('rollout start'))

@@ -1,4 +1,4 @@
-import type { KubeApi } from './kube-api.ts'
+import type { KubeAnswer, KubeApi } from './kube-api.ts'
 import type { KubeObject } from './kube-objects.ts'
 
 export interface NodeCondition {
@@ -120,14 +120,19 @@ export class NodeStatus {
       )
       return differing.length === 0 ? [] : [[kind, Object.fromEntries(differing)] as const]
     })
-    if (conditions.length === 0 && changes.length === 0) return true
+    const isDone = (answer: KubeAnswer | undefined): boolean => answer !== undefined && answer.status < 500
+    const body = { metadata: Object.fromEntries(changes) }
+    if (changes.length > 0 && !isDone(await this.#api.askAsNode({ path, method: 'PATCH', body })))
+      return false
+    if (conditions.length === 0) return true
     // A plain merge patch would replace the kubelet's conditions.
-    const answer = await this.#api.askAsNode({
-      path: `${path}/status`,
-      method: 'PATCH',
-      patch: 'strategic-merge-patch+json',
-      body: { metadata: Object.fromEntries(changes), status: { conditions } },
-    })
-    return answer !== undefined && answer.status < 500
+    return isDone(
+      await this.#api.askAsNode({
+        path: `${path}/status`,
+        method: 'PATCH',
+        patch: 'strategic-merge-patch+json',
+        body: { status: { conditions } },
+      }),
+    )
   }
 }

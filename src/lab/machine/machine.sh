@@ -31,7 +31,7 @@ while :; do
   done
   [ -z "$5" ] || forgetPods
   nft 'table inet no_driver; delete table inet no_driver'
-  ip address flush dev eth0 label eth0:lan
+  networkctl reload
   ln -s "$(command -v busybox || echo /bin/false)" "$root/run/muster/busybox"
   ip -o link show eth0 | sed 's/.*ether \([^ ]*\).*/\1/' >"$root/sys/class/net/eth0/address"
   echo 1 >"$root/sys/class/net/eth0/type"

@@ -57,14 +57,14 @@ esac >'${root}${powerButton}'
 `
 }
 
-/** A `networkctl` that does what networkd would with the address of `muster.lan`. */
+/** A `networkctl` that does what networkd would with the address of `muster.lan`, which it marks by a metric. */
 export function networkctlProgram(root: string): string {
   return `#!/bin/sh
-wanted=$(sed -n 's/^Address=//p' '${root}'/run/systemd/network/*.network)
-for held in $(ip -o -4 address show dev eth0 label eth0:lan | awk '{ print $4 }'); do
+wanted=$(sed -n 's/^Address=//p' '${root}'/run/systemd/network/*.network 2>/dev/null)
+for held in $(ip -o -4 address show dev eth0 | awk '/metric 7/ { print $4 }'); do
   [ "$held" = "$wanted" ] || ip address delete "$held" dev eth0
 done
-[ -z "$wanted" ] || ip address replace "$wanted" dev eth0 label eth0:lan
+[ -z "$wanted" ] || ip address replace "$wanted" dev eth0 metric 7
 `
 }
 

@@ -65,6 +65,8 @@ export interface StartOptions {
   readonly hasTwoCards?: boolean
   /** Time of the hardware clock at power-on, for example `1970-01-01`; default: the current time. */
   readonly clock?: string
+  /** The system's serial number in the firmware. */
+  readonly serial?: string
   /** A string in the firmware's SMBIOS tables (type 11). */
   readonly oemString?: string
   /** A second network card, which connects only these ports of the host's loopback. Needs socat. */
@@ -111,7 +113,7 @@ export function qemuArguments(
   special: StartOptions = {},
 ): string[] {
   const paths = machinePaths(machine.directory)
-  const { otherDisk, seed, clock, hostPorts, oemString } = special
+  const { otherDisk, seed, clock, hostPorts, oemString, serial } = special
   return [
     ...['-name', machine.name, '-uuid', machine.uuid],
     ...['-nodefaults', '-no-user-config', '-display', 'none'],
@@ -119,6 +121,7 @@ export function qemuArguments(
     ...(settings.isSecure ? secureArguments(paths) : []),
     ...(settings.accelerator === 'tcg' && !settings.isSecure ? oemArguments(fixedAddresses) : []),
     ...(oemString === undefined ? [] : oemArguments(oemString)),
+    ...(serial === undefined ? [] : ['-smbios', options({ type: '1', serial })]),
     ...['-smp', '1', '-m', String(settings.memoryMiB)],
     ...drive({ if: 'pflash', unit: '0', format: 'raw', readonly: 'on', file: settings.firmware.code }),
     ...drive({ if: 'pflash', unit: '1', format: 'raw', file: paths.variables }),

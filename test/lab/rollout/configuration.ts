@@ -67,7 +67,7 @@ export function changeConfiguration(scenario: Scenario): void {
 
   scenario('restarts into another configuration by turns, also if the power fails', async (lab) => {
     await until(lab, 'a cluster', 240, isWell)
-    await change(lab, 'log_level: debug')
+    await change(lab, 'log_level: debug', 'runcmd: [date]\n')
     expect((await follow(lab, preview)).stdout.match(/ Reboot$/gm)).toHaveLength(3)
     const given = await follow(lab, [...apply, '--no-wait'])
     expect(given.code, given.stderr).toBe(0)
@@ -86,7 +86,7 @@ export function changeConfiguration(scenario: Scenario): void {
     // Drops packets until the next start: hosts of a lab have no network of their own that a file could break.
     const rule =
       'table inet no_driver { chain a { type filter hook input priority -300; iifname eth0 drop; }; }'
-    await change(lab, 'discovery: {dht: false}', `runcmd: [[nft, '${rule}']]\n`)
+    await change(lab, 'discovery: {dht: false}', `bootcmd: [[nft, '${rule}']]\n`)
     expect(await refused(lab)).toContain('none of the 2 known peers')
     expect(textsOf(lab)).toEqual(before)
   })

@@ -24,7 +24,7 @@ interface Group {
 export class AdminApi {
   readonly #api: Pick<KubeApi, 'ask'>
   /** Only in a survey. */
-  #groups: Map<string, Promise<Group | undefined>> | undefined
+  #known: Map<string, Promise<unknown>> | undefined
 
   /** @param timeoutMs of a request that names none; by default, that of a poll */
   constructor(api: Pick<KubeApi, 'ask'>, timeoutMs?: number) {
@@ -32,15 +32,15 @@ export class AdminApi {
   }
 
   /**
-   * Asks about each object, several at a time, and in their order. The kinds that the cluster serves are read only once,
-   * so `ask` must change nothing.
+   * Asks about each object, several at a time, and in their order. The cluster's kinds and namespaces are read only
+   * once, so `ask` must change nothing.
    */
   async survey<Item, Answer>(
     items: readonly Item[],
     ask: (api: AdminApi, item: Item) => Promise<Answer>,
   ): Promise<Answer[]> {
     const api = new AdminApi(this.#api)
-    api.#groups = new Map()
+    api.#known = new Map()
     // A stream has no room for an answer that is null.
     const answers = Readable.from(items).map(async (item: Item) => [await ask(api, item)], { concurrency })
     return (await answers.toArray()).flat() as Answer[]
@@ -62,6 +62,13 @@ export class AdminApi {
     throw [400, 403, 413, 422].includes(answer.status)
       ? refused(detail)
       : new MusterError('ERR_NOT_READY', { detail: `${detail}.` })
+  }
+
+  /** As `find`, but a survey asks only once. */
+  findOnce<Body>(path: string): Promise<Body | undefined> {
+    const asked = this.#known?.get(path) ?? this.find({ path })
+    this.#known?.set(path, asked)
+    return asked as Promise<Body | undefined>
   }
 
   async send<Body>(request: KubeRequest): Promise<Body> {
@@ -99,9 +106,7 @@ export class AdminApi {
   /** Undefined if the cluster does not know its kind. @param own the namespace of an object that names none */
   async pathOf({ apiVersion, kind, name, namespace }: ObjectName, own: string): Promise<string | undefined> {
     const group = `/${apiVersion === 'v1' ? 'api' : 'apis'}/${apiVersion}`
-    const asked = this.#groups?.get(group) ?? this.find<Group>({ path: group })
-    this.#groups?.set(group, asked)
-    const known = await asked
+    const known = await this.findOnce<Group>(group)
     const resource = known?.resources.find((each) => each.kind === kind && !each.name.includes('/'))
     const place = resource?.namespaced ? `/namespaces/${encodeURIComponent(namespace || own)}` : ''
     return resource && `${group}${place}/${resource.name}/${encodeURIComponent(name)}`

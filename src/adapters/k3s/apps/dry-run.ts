@@ -50,9 +50,10 @@ export async function dryRun(api: AdminApi, object: Rendered, sender: Sender): P
   const own = await api.pathOf(object, sender.namespace)
   if (own === undefined)
     return { object, live: undefined, verdict: isHook(object) ? 'unknown' : 'unknown-kind' }
-  const found = object.name === '' || isHook(object) ? undefined : await api.find<Fields>({ path: own })
-  const live = found && objectOf(found)
   const isNamespaced = /\/namespaces\/[^/]+\/[^/]+\/[^/]*$/.test(own)
+  const isNew = isHook(object) || (isNamespaced && !(await api.findOnce(namespaceIn(own))))
+  const found = object.name === '' || isNew ? undefined : await api.find<Fields>({ path: own })
+  const live = found && objectOf(found)
   if (object.name === '' || (isHook(object) && !isNamespaced)) return { object, live, verdict: 'unknown' }
   const elsewhere = own.replace(/\/namespaces\/[^/]+\//, `/namespaces/${emptyNamespace}/`)
   const body = bodyOf(object, sender)
@@ -63,12 +64,10 @@ export async function dryRun(api: AdminApi, object: Rendered, sender: Sender): P
       method: 'PATCH',
       patch: 'apply-patch+yaml',
     })
-  let path = isHook(object) ? elsewhere : own
-  let applied = await apply(path)
+  const path = isNew ? elsewhere : own
+  const applied = await apply(path)
   // A server-side apply reads its JSON as YAML, which refuses or changes these characters.
   const isGarbled = /[\u007F-\u009F\uFFFE\uFFFF]/.test(JSON.stringify(body))
-  if (!live && applied.status >= 400 && isNamespaced && !(await api.find({ path: namespaceIn(path) })))
-    applied = await apply((path = elsewhere))
   if (applied.status < 300 && !isGarbled)
     return { object, live, verdict: 'accepted', result: objectOf(fieldsOf(applied.body)) }
 

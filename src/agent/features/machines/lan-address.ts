@@ -1,5 +1,5 @@
 import { isInSubnet } from '../../../core/addresses/lan.ts'
-import type { LanCard, LanLinks } from '../../../core/model/machine-ports.ts'
+import type { LanCard, LanLinks, LanSetting } from '../../../core/model/machine-ports.ts'
 import { sameData } from '../../../core/model/same-data.ts'
 import type { LanSpec } from '../../../core/model/spec.ts'
 import { type ConditionDraft, draft } from '../../../core/status/condition-log.ts'
@@ -56,7 +56,7 @@ export class LanAddress implements Controller {
       return this.#release(draft('LanAddress', 'false', 'RangeFull', message, hint))
     }
     const current = links.current()
-    const card = this.#choose(links.cards(), lan, current?.mac)
+    const card = this.#choose(links.cards(), lan, current)
     if (card === undefined)
       return draft('LanAddress', 'unknown', 'NoCable', `No wired card is connected for ${address}.`)
     const others = card.addresses.filter((each) => each !== current?.address)
@@ -98,18 +98,18 @@ export class LanAddress implements Controller {
   }
 
   /** A card that leads to the peers comes before one that only has a cable, such as one to a printer. */
-  #choose(cards: readonly LanCard[], lan: LanSpec, current: string | undefined): LanCard | undefined {
+  #choose(cards: readonly LanCard[], lan: LanSpec, current: LanSetting | undefined): LanCard | undefined {
     const endpoints = this.#init.endpoints()
     const connected = cards.filter(({ hasCarrier }) => hasCarrier)
     const toPeers = connected.filter(({ name }) =>
       endpoints.some((each) => each.includes(`/ip6zone/${name}/`)),
     )
     const choices = toPeers.length > 0 ? toPeers : connected
+    const isOnLan = ({ mac, addresses }: LanCard): boolean =>
+      addresses.some((each) => isInSubnet(lan, each) && (mac !== current?.mac || each !== current.address))
     return (
-      choices.find(({ mac }) => mac === current) ??
-      connected.find(
-        ({ mac, addresses }) => mac !== current && addresses.some((each) => isInSubnet(lan, each)),
-      ) ??
+      connected.find(isOnLan) ??
+      choices.find(({ mac }) => mac === current?.mac) ??
       choices.find(({ addresses }) => addresses.length === 0) ??
       choices[0]
     )
