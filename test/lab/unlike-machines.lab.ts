@@ -190,7 +190,7 @@ describe('four unlike machines without DHCP', () => {
         'sh',
         '-c',
         `until [ -e ${mark(root)} ]; do sleep 0.1; done; rm ${mark(root)}
-        while grep -qr mark.yaml ${root}/etc/muster; do pkill -9 -f -- ' agent --[r]oot '; sleep 0.2; done`,
+        while grep -qr mark.yaml ${root}/etc/muster; do pkill -9 -f -- '^[^#]* agent --[r]oot '; sleep 0.2; done`,
       ])
     const more = 'write_files: [{path: /var/lib/rancher/k3s/server/manifests/mark.yaml, content: "# none"}]\n'
     await muster(lab, ...applying(config + more), '--no-wait')

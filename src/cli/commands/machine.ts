@@ -34,7 +34,7 @@ an action fails, the failure is reported and recorded, the remaining actions sti
     summary: 'Try the configuration of a rollout without a reboot',
     description: `Run by systemd when the agent asks for it. If the machine is not as healthy as before, the previous configuration
 is restored. To change a site, use \`muster config apply\`.`,
-    flags: { timeout: timeFlag('300', 'how long to wait for health, in seconds or as 5m'), ...rootFlag },
+    flags: { timeout: timeFlag('180', 'how long to wait for health, in seconds or as 3m'), ...rootFlag },
     examples: ['muster machine reload'],
     run: async (invocation) => {
       const { flags, signal } = invocation

@@ -51,8 +51,8 @@ export function systemctlProgram(root: string): string {
 case "$*" in
   *reboot*) echo restart ;;
   *muster-reload*) echo reload ;;
-  'restart muster.service') pkill -f -- ' agent --root ' && pidwait -f -- ' agent --root '; echo agent ;;
-  'try-restart k3s.service') pkill -o -f -- ' (server|agent)$' ;;
+  'restart muster.service') pkill -f -- '^[^#]* agent --root ' && pidwait -f -- '^[^#]* agent --root '; echo agent ;;
+  'try-restart k3s.service') pkill -o -f -- '^[^#]* (server|agent)$' ;;
 esac >'${root}${powerButton}'
 `
 }
