@@ -139,6 +139,7 @@ RUN sed -i 's/^Components: main$/& non-free-firmware/' /etc/apt/sources.list.d/d
       procps \
       qemu-guest-agent \
       restic \
+      smartmontools \
       sudo \
       systemd \
       systemd-boot \

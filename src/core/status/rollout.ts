@@ -3,7 +3,7 @@ import { accessOf } from '../model/access.ts'
 import type { NodeId } from '../model/ids.ts'
 import { changeOf } from '../model/plan.ts'
 import type { Rollout } from '../model/rollout.ts'
-import { hasTarget, isHeld, restartOf, rolloutOf } from '../model/rollout.ts'
+import { hasTarget, isHeld, restartOf, rolloutOf, withoutReboot } from '../model/rollout.ts'
 import type { RolloutWait } from '../planner/schedule.ts'
 import { scheduleOf } from '../planner/schedule.ts'
 import { type ConditionDraft, draft, waitFor, type WaitingDraft } from './condition-log.ts'
@@ -181,7 +181,11 @@ function reasonOf(context: RolloutContext, wait: RolloutWait): Until {
   switch (wait.code) {
     case 'leases': {
       const have = wait.nodes.length === 1 ? 'has' : 'have'
-      const text = `until ${listed(wait.nodes.map(name))} ${have} rebooted`
+      const reboots = context.machines.some(
+        ({ nodeId, progress, detail }) =>
+          wait.nodes.includes(nodeId) && progress === 'restarting' && detail !== withoutReboot,
+      )
+      const text = `until ${listed(wait.nodes.map(name))} ${have} ${reboots ? 'rebooted' : 'applied it'}`
       return { reason: 'Restarting', text, isCalm: true }
     }
     case 'lost': {

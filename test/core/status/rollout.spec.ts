@@ -71,7 +71,7 @@ it('names the machine that restarts, and the next one', () => {
   expect(state).toBe('going')
   const next = site.name(machines.find(({ progress }) => progress === 'ready')!.nodeId)
   expect(message).toBe(
-    `Rolling out image 0.3.0. Next to reboot: ${next}. Waiting until ${site.name(first)} has rebooted.`,
+    `Rolling out image 0.3.0. Next: ${next}. Waiting until ${site.name(first)} has rebooted.`,
   )
   expect(machines.find(({ nodeId }) => nodeId === first)?.progress).toBe('restarting')
   const own = ownRollout(inputOf(site))
@@ -134,7 +134,7 @@ describe('what a roll-out waits for', () => {
       site.name(site.servers()[Number(index)]!),
     )
     const { message } = rolloutSummary({ ...inputOf(site), clock: site.clock })
-    expect(message.replace(/^Rolling out image 0\.3\.0\. Next to reboot: \S+\. /, '')).toBe(named)
+    expect(message.replace(/^Rolling out image 0\.3\.0\. Next: \S+\. /, '')).toBe(named)
   })
 })
 
@@ -204,7 +204,7 @@ it('does not say of a machine that gave its turn back that it lacks the image', 
   expect(site.news).toMatchObject({
     state: 'going',
     reason: 'TurnUnused',
-    message: `Rolling out image 0.3.0. Next to reboot: ${name}. Waiting to retry: ${name} could not reboot at the last attempt.`,
+    message: `Rolling out image 0.3.0. Next: ${name}. Waiting to retry: ${name} could not reboot at the last attempt.`,
   })
 })
 
