@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { ConfigSource } from '../config/index.ts'
 import { unreadable } from '../errors/index.ts'
 import { exposureOf } from '../system/files.ts'
-import { onMachine } from '../system/hardware.ts'
+import { asApplied } from '../system/hardware.ts'
 import { readSavedBytes, savedText } from '../system/saved-text.ts'
 
 /** The directory for cloud-config files on a machine. */
@@ -20,7 +20,7 @@ export function readConfigFiles(configFiles: readonly string[], root: string): C
     ...savedText(readSavedBytes(path)),
     exposure: exposureOf(path),
   }))
-  return configFiles.length > 0 ? sources : onMachine(sources, root)
+  return configFiles.length > 0 ? sources : asApplied(sources, root)
 }
 
 function filesIn(directory: string): string[] {

@@ -10,7 +10,7 @@ import {
   withSiteFile,
 } from '../config/index.ts'
 import { errorText, MusterError, usage } from '../errors/index.ts'
-import { onMachine } from '../system/hardware.ts'
+import { asApplied } from '../system/hardware.ts'
 import { machineMarks } from '../system/machine-marks.ts'
 import { configDirectory, readConfigFiles } from './config-files.ts'
 import { tokenFileRule } from './token-config.ts'
@@ -42,7 +42,7 @@ export function isMachine(root: string): boolean {
  * the next start rolls it back unless the trial succeeded. Throws ERR_CONFIG_UNREADABLE.
  */
 export async function openOwnConfig({ configFiles, root }: ConfigPlaces): Promise<OwnConfig> {
-  const read = (): ConfigSource[] => onMachine(readConfigFiles(configFiles, root), root)
+  const read = (): ConfigSource[] => asApplied(readConfigFiles(configFiles, root), root)
   const own = { sources: read(), isTrial: false, note: '' }
   if (isMachine(root)) return { ...own, site: siteConfigOfMachine(root) }
   const directory = join(root, configDirectory)

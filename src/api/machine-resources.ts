@@ -11,15 +11,15 @@ export interface MachineReport {
   readonly hardware: Hardware
   /** The names of the rules under `machines:` that do. */
   readonly rules: readonly string[]
-  /** The names of its configuration files with settings, besides the site's. */
-  readonly ownFiles: readonly string[]
+  /** Its configuration files with settings, besides the site's, and a hash of those settings. */
+  readonly ownFiles: readonly { readonly name: string; readonly digest: string }[]
   /** Whether those change accounts by stages or commands. */
   readonly hasOwnAccounts: boolean
   /** What it needs for edits of those files that are not in effect yet. */
   readonly pending: ChangeAction
 }
 
-export interface MachineItem {
+export interface HardwareItem {
   readonly nodeId: NodeId
   readonly name: string
   readonly role: NodeRole
@@ -34,8 +34,8 @@ export interface MachineItem {
   readonly report: MachineReport | null
 }
 
-export interface MachineList extends Resource<'MachineList'> {
-  readonly items: readonly MachineItem[]
+export interface HardwareList extends Resource<'HardwareList'> {
+  readonly items: readonly HardwareItem[]
 }
 
 /** The configuration files of one node, besides the site's. */
@@ -55,7 +55,7 @@ export interface LocateRequest {
 }
 
 export interface LocateResource extends Resource<'Locate'> {
-  /** As in `MachineItem`. */
+  /** As in `HardwareItem`. */
   readonly description: string
   /** What beeps or blinks now, such as `the speaker`. Empty if the hardware has no way. */
   readonly signals: readonly string[]

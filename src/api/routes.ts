@@ -1,4 +1,4 @@
-import type { LocateRequest, LocateResource, MachineList, OwnConfigResource } from './machine-resources.ts'
+import type { LocateRequest, LocateResource, HardwareList, OwnConfigResource } from './machine-resources.ts'
 import type { AlertList, AlertTest } from './alert-resources.ts'
 import type { AppDiff, AppList, AppRequestBody, AppUpload } from './app-resources.ts'
 import type { NetbootRequest, NetbootResource } from './netboot-resources.ts'
@@ -125,7 +125,7 @@ export interface Routes {
   /** The nodes that this node knows, with their state and role. */
   'GET /v1/members': Call<MemberList>
   /** The machine of every node: its hardware, and the rules that match it. It waits a few seconds for them. */
-  'GET /v1/machines': Call<MachineList>
+  'GET /v1/machines': Call<HardwareList>
   /** This node's own configuration files. They may contain secrets. */
   'GET /v1/own-config': Call<OwnConfigResource>
   /** Makes this machine beep and blink. */

@@ -52,6 +52,7 @@ export interface Section {
 /** Commands that muster's own units and processes call. */
 const internal: ReadonlySet<string> = new Set([
   'machine apply',
+  'machine reload',
   'machine setup-card',
   'machine write-release',
   'machine mount-disks',

@@ -36,7 +36,7 @@ export async function importConfig(invocation: Invocation): Promise<ExitCode> {
   say(
     text === before
       ? 'There is nothing to add to site.yaml.'
-      : 'Review the rules in site.yaml, and run `muster config apply`. No node restarts for them.',
+      : 'Run `muster config apply` before you edit these rules. No node restarts for them.',
   )
   return isComplete ? 0 : 1
 }

@@ -1,4 +1,3 @@
-import type { MachineItem, MachineList } from '../api/machine-resources.ts'
 import type {
   AddressItem,
   ExplainResource,
@@ -136,37 +135,6 @@ export const addressColumns: readonly Column<AddressItem>[] = [
   { title: 'NODE', of: ({ nodeId }) => nodeId, wide: true },
   { title: 'REASON', of: ({ reason }) => reason, wide: true },
 ]
-
-export function machinesText({ items }: MachineList, view: TableView): string {
-  const known = (
-    title: string,
-    of: (report: NonNullable<MachineItem['report']>) => string,
-    wide = false,
-  ): Column<MachineItem> => ({
-    title,
-    wide,
-    of: ({ report }) => (report === null ? '' : of(report)),
-  })
-  const columns: readonly Column<MachineItem>[] = [
-    { title: 'NAME', of: ({ name }) => name, sorts: true },
-    { title: 'ROLE', of: ({ role, witness }) => (witness && role === 'control-plane' ? 'witness' : role) },
-    { title: 'MODEL', of: ({ report, description }) => report?.hardware.model ?? description },
-    known('SERIAL', ({ hardware }) => hardware.serial),
-    known('MEMORY', ({ hardware }) => `${hardware.memoryGB}GB`),
-    { title: 'DISK', of: ({ disk }) => disk },
-    ...(items.some(({ lan }) => lan !== '') ? [{ title: 'LAN', of: ({ lan }: MachineItem) => lan }] : []),
-    known('RULES', ({ rules }) => rules.join(',')),
-    known(
-      'OWN FILES',
-      ({ ownFiles }) => ownFiles.join(','),
-      !items.some(({ report }) => report?.ownFiles.length),
-    ),
-    known('ARCH', ({ hardware }) => hardware.arch, true),
-    known('MAC', ({ hardware }) => hardware.macs.join(','), true),
-    known('DEVICES', ({ hardware }) => hardware.devices.join(','), true),
-  ]
-  return formatTable(columns, items, view)
-}
 
 /** Columns of a plan's assignments, in `get plan` and `role list`. */
 export const assignmentColumns: readonly Column<PlanResource['items'][number]>[] = [

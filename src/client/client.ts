@@ -1,4 +1,4 @@
-import type { LocateResource, MachineList, OwnConfigResource } from '../api/machine-resources.ts'
+import type { LocateResource, HardwareList, OwnConfigResource } from '../api/machine-resources.ts'
 import type { AppDiff, AppItem, AppList } from '../api/app-resources.ts'
 import type { AlertList, AlertTest } from '../api/alert-resources.ts'
 import type { NetbootResource } from '../api/netboot-resources.ts'
@@ -163,7 +163,7 @@ export class MusterClient {
   }
 
   /** The machine of every node: its hardware, and the rules that match it. */
-  machines(options?: RequestOptions): Promise<MachineList> {
+  machines(options?: RequestOptions): Promise<HardwareList> {
     return this.#session(options).call('GET /v1/machines')
   }
 

@@ -162,6 +162,7 @@ export type WarningCode =
   | 'backup-on-node'
   | 'token-rotated'
   | 'rule-unmatched'
+  | 'rule-overridden'
   | 'vouchers-disabled'
   | 'no-address-to-block'
   | 'no-spare-worker'

@@ -168,18 +168,30 @@ function accountsAction(before: MachineConfig, after: MachineConfig, hasOwnAccou
   )
     return 'nothing'
   if (hasOwnAccounts || changesAccounts(after)) return 'reboot'
-  // Ids follow from the order of the users, and a boot gives files to their owners by name.
-  const names = before.users.map(({ name }) => name).filter((name) => name !== 'root')
+  // Ids follow from the position in the list. A user who got another one would own the files of another.
+  const [earlier, later] = [idsOf(before), idsOf(after)]
+  if ([...earlier].some(([name, id]) => (later.get(name) ?? id) !== id)) return 'reboot'
+  const removed = [...earlier.keys()].filter((name) => !later.has(name))
+  // A boot gives files to their owners by name.
   const files = JSON.stringify([after.writeFiles.map(({ owner }) => owner), after.stages, after.runCommands])
-  const mayShift = differ(before, after, ({ users }) =>
-    users
-      .slice(0, before.users.length)
-      .map(({ name, uid, system, primary_group }) => [name, uid, system, primary_group]),
-  )
-  if (mayShift && names.some((name) => files.includes(name))) return 'reboot'
+  if (removed.some((name) => files.includes(name))) return 'reboot'
   // The agent keeps the passwords that it knows out of events and support bundles.
   const known = new Set(before.users.map(({ passwd }) => passwd))
   return after.users.some(({ passwd }) => passwd !== undefined && !known.has(passwd)) ? 'agent' : 'live'
+}
+
+/** As `planAccounts` would give them out in an image without users. */
+function idsOf({ users }: MachineConfig): ReadonlyMap<string, number> {
+  const ids = new Map(
+    users.flatMap(({ name, uid = '' }) => (uid === '' ? [] : [[name, Number(uid)] as const])),
+  )
+  const taken = new Set(ids.values())
+  for (const { name, system } of users.filter((user) => user.name !== 'root')) {
+    let id = system ? 999 : 1_000
+    while (taken.has(id)) id += system ? -1 : 1
+    if (!ids.has(name)) taken.add(ids.set(name, id).get(name)!)
+  }
+  return ids
 }
 
 const accountWords =

@@ -1,15 +1,20 @@
-import { canonicalJson } from '../core/model/json.ts'
 import type { Report } from './diagnostics.ts'
-import { contradictedKeys, type MachineRule } from './machine-rules.ts'
+import { contradictedKeys, isException, type MachineRule, narrows } from './machine-rules.ts'
 import { locatedAt, positionOf } from './positions.ts'
-import type { MachineMatch } from './schema/machines.ts'
 
 const below = (parent: string, keys: string): readonly string[] =>
   keys.split(/\s+/).map((key) => `${parent}.${key}`)
 
-/** What all nodes must agree on, or need in order to find their state. */
+/** What all nodes must agree on, need in order to find their state, or get from their one image. */
 const siteWideKeys: readonly string[] = [
-  ...['machines', 'k3s.args', 'k3s.embedded_registry', 'k3s-agent.args', 'kubevip.eip'],
+  ...[
+    'machines',
+    'k3s.args',
+    'k3s.embedded_registry',
+    'k3s-agent.args',
+    'kubevip.eip',
+    'install.grub_options',
+  ],
   ...below('p2p', 'network_token network_id minimum_nodes auto'),
   ...below('muster', 'token token_file voucher admission bootstrap control_plane addresses lan timers'),
   ...below('muster', 'address address_vrrp_id state_directory socket'),
@@ -48,14 +53,17 @@ export function checkRules(rules: readonly MachineRule[], report: Report): void 
         'Match its `serial` or `mac`.',
       )
     for (const earlier of rules.slice(0, index)) {
-      const [key] = overlap(earlier.match, rule.match) ? contradictedKeys(earlier.settings, settings) : []
+      const [key] =
+        overlap(earlier, rule) && !isException(earlier, rule)
+          ? contradictedKeys(earlier.settings, settings)
+          : []
       if (earlier.name === rule.name) report.refuse(at, `${path}.name`, 'is the name of another rule')
       else if (key !== undefined)
         report.refuse(
           place(key),
           `${path}.${key}`,
           `contradicts the rule ${earlier.name} (line ${earlier.at.line}), which matches the same machines`,
-          'Set the key in one of them, or make their matches exclude each other.',
+          'Set the key in one of them. An exception must come later, and repeat the other match with more keys.',
         )
       else if (hostname !== undefined && hostname === fixedHostnameOf(earlier))
         report.refuse(
@@ -74,10 +82,6 @@ function fixedHostnameOf({ settings }: MachineRule): string | undefined {
 }
 
 /** Whether every machine that matches one of them matches the other too. Other overlaps show only on real machines. */
-function overlap(one: MachineMatch | undefined, other: MachineMatch | undefined): boolean {
-  if (one === undefined || other === undefined) return false
-  const [a = [], b = []] = [one, other].map((match) =>
-    Object.entries(match).map((entry) => canonicalJson(entry).toLowerCase()),
-  )
-  return a.every((each) => b.includes(each)) || b.every((each) => a.includes(each))
+function overlap({ match: one }: MachineRule, { match: other }: MachineRule): boolean {
+  return one !== undefined && other !== undefined && (narrows(one, other) || narrows(other, one))
 }

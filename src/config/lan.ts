@@ -1,5 +1,5 @@
 import { parseAddress4 } from '../core/addresses/ip.ts'
-import { isInRange, lanFault } from '../core/addresses/lan.ts'
+import { isInRange, isInSubnet, lanFault } from '../core/addresses/lan.ts'
 import type { ClusterSpec, LanSpec } from '../core/model/spec.ts'
 import type { LanBlock } from './schema/muster.ts'
 import type { Statements } from './statements.ts'
@@ -25,4 +25,6 @@ export function checkLan(
         `contains the virtual IP ${address}`,
         'Choose a range without it, in the same subnet.',
       )
+    else if (parseAddress4(address) !== undefined && !isInSubnet(lan, address))
+      statements.warning('muster.lan.addresses', `is in another subnet than the virtual IP ${address}`)
 }

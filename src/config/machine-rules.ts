@@ -1,9 +1,10 @@
+import { sha256 } from '../system/sha256.ts'
 import { canonicalJson } from '../core/model/json.ts'
 import { matchesAny, type Patterns } from '../core/model/patterns.ts'
 import type { Hardware } from '../system/hardware.ts'
-import type { Position } from './diagnostics.ts'
-import type { Located, LocatedMap } from './positions.ts'
-import { join, locatedAt, toPlain } from './positions.ts'
+import { createReport, type Position } from './diagnostics.ts'
+import type { ConfigSource, Located, LocatedMap } from './positions.ts'
+import { join, locate, locatedAt, toPlain } from './positions.ts'
 import { type MachineMatch, machineRulesMax, matchSchema } from './schema/machines.ts'
 
 // `machines:` gives some machines further settings. A matching rule counts as one more file, right after its own.
@@ -24,6 +25,8 @@ export interface RuleOutcome {
   /** The names of all rules. */
   readonly all: readonly string[]
   readonly matched: readonly string[]
+  /** The `settingsDigest` of each of those. */
+  readonly digests: readonly string[]
   /** Whether one of those has matched its serial number. */
   readonly isBySerial: boolean
   /** Whether one of them sets `hostname`. */
@@ -53,7 +56,7 @@ export function rulesOf(file: LocatedMap): readonly MachineRule[] {
 }
 
 /** Without what only identifies a rule or a file. */
-export function settingsIn(map: LocatedMap): LocatedMap {
+function settingsIn(map: LocatedMap): LocatedMap {
   return { ...map, entries: new Map([...map.entries].filter(([key]) => key !== 'match' && key !== 'name')) }
 }
 
@@ -91,6 +94,28 @@ function isImported(file: LocatedMap, rules: readonly MachineRule[]): boolean {
   return rules.some(({ settings }) => textOf(settings) === textOf(settingsIn(file)))
 }
 
+export function settingsDigest(settings: LocatedMap): string {
+  return sha256(textOf(settings))
+}
+
+/** Equal to that of a rule that repeats the file. */
+export function ownDigestOf(source: ConfigSource): string {
+  const file = locate(source, createReport(new Map()))
+  return file === undefined ? '' : settingsDigest(settingsIn(file))
+}
+
+/** Whether the second has all keys of the first with the same values. If it has more too, it is an exception to it. */
+export function narrows(one: MachineMatch = {}, other: MachineMatch = {}): boolean {
+  const [a = [], b = []] = [one, other].map((match) =>
+    Object.entries(match).map((entry) => canonicalJson(entry).toLowerCase()),
+  )
+  return a.every((each) => b.includes(each))
+}
+
+export function isException(earlier: MachineRule, later: MachineRule): boolean {
+  return narrows(earlier.match, later.match) && !narrows(later.match, earlier.match)
+}
+
 function textOf(value: Located): string {
   return canonicalJson(toPlain(value, true))
 }
@@ -106,13 +131,16 @@ export function outcomeOf(
   return {
     all: all.map(({ name }) => name),
     matched: matched.map(({ name }) => name),
+    digests: matched.map(({ settings }) => settingsDigest(settings)),
     isBySerial: matched.some(({ match }) => match?.serial !== undefined),
     givesName: matched.some(({ settings }) => settings.entries.has('hostname')),
-    conflicts: pairs.flatMap(({ earlier, later }) =>
-      contradictedKeys(earlier.settings, later.settings).map(
-        (key) => `the rules ${earlier.name} and ${later.name} give ${key} different values`,
+    conflicts: pairs
+      .filter(({ earlier, later }) => !isException(earlier, later))
+      .flatMap(({ earlier, later }) =>
+        contradictedKeys(earlier.settings, later.settings).map(
+          (key) => `the rules ${earlier.name} and ${later.name} give ${key} different values`,
+        ),
       ),
-    ),
     imported: files.filter((file) => isImported(file, matched)).map(({ at }) => at.file),
   }
 }

@@ -18,6 +18,7 @@ import {
   outcomeOf,
   type RuleOutcome,
   rulesOf,
+  settingsDigest,
   withRules,
 } from './machine-rules.ts'
 import type { Reader } from './machine.ts'
@@ -46,6 +47,8 @@ export interface ConfigReading {
   readonly origins: ReadonlyMap<string, Position>
   /** Left out if there are no rules under `machines:`. */
   readonly rules?: RuleOutcome
+  /** The configuration with each rule in turn. */
+  readonly withEachRule?: () => readonly AgentConfig[]
 }
 
 /** An extra check by whatever applies a configuration, such as the installer. It only sees the well-formed part. */
@@ -96,8 +99,11 @@ export function readConfig(
     return interpretFiles(cleaned, { sources, reader, rules, report: to })
   }
   const hardware = all.length === 0 ? undefined : hardwareOf(sources, files, reader)
+  const repeated = sources.flatMap((source) => source.ownDigests ?? [])
   const matched = all.filter(({ match }) => hardware !== undefined && isMatch(match, hardware))
-  const { config, root } = interpret(matched)
+  const { config, root } = interpret(
+    matched.filter(({ settings }) => !repeated.includes(settingsDigest(settings))),
+  )
   // Any rule may meet its machine later, when there is no person to correct it.
   if (age === 'new' && hardware === undefined) {
     const general = report.finish()
@@ -109,8 +115,17 @@ export function readConfig(
     ...(config === undefined || failed ? {} : { config }),
     diagnostics,
     origins: originsOf(root),
-    ...(all.length > 0 && { rules: outcomeOf(files, all, matched) }),
+    ...(all.length > 0 && {
+      rules: outcomeOf(files, all, matched),
+      withEachRule: () => all.flatMap((rule) => interpret([rule]).config ?? []),
+    }),
   }
+}
+
+/** What the machines of a site may have: the configuration without any rule, and with each. Empty if it is invalid. */
+export function everyConfig(source: ConfigSource): readonly AgentConfig[] {
+  const { config, withEachRule } = readConfig([source], 'machine')
+  return config === undefined ? [] : [config, ...(withEachRule?.() ?? [])]
 }
 
 /** A rule moves the place of a key that it adds to, so what is wrong without any rule would seem to be its fault too. */

@@ -63,7 +63,11 @@ export const rules: { readonly [Type in ConditionType]: Rule<ReasonOf<Type>> | n
   DiskHealthy: { ...warning('DiskFailing', 'node'), except: ['Worn'], urgent: ['Failing'] },
   DiskFast: warning('DiskSlow', 'node'),
   LanAddress: warning('LanAddressFailed', 'node'),
-  RulesApplied: { ...warning('RulesWrong', 'site'), except: ['Unmatched'] },
+  RulesApplied: {
+    ...warning('RulesWrong', 'site'),
+    local: ['Pending', 'Conflict'],
+    except: ['Unmatched', 'Pending'],
+  },
   ClockAgreed: warning('ClockWrong', 'node'),
   CertificatesValid: warning('CertificateProblem', 'node'),
   OverlayReady: warning('OverlayBroken', 'node'),

@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { join } from 'node:path'
 import { readIfPossible } from './files.ts'
+import { machineMarks } from './machine-marks.ts'
 
 /** What the rules under `machines:` can match. What is unknown is empty. */
 export interface Hardware {
@@ -99,9 +100,9 @@ function presentHardware(root: string): Hardware {
   }
 }
 
-/** Linux reports 3.7 GiB of 4, and 62.6 of 64. */
+/** Linux reports 3.7 GiB of 4, and 13.5 of 16 beside a graphics unit. */
 function soldSize(gibibytes: number): number {
-  const step = Math.max(1, 2 ** Math.floor(Math.log2(gibibytes)) / 4)
+  const step = Math.max(1, 2 ** Math.floor(Math.log2(gibibytes)) / 2)
   return step * Math.ceil(gibibytes / step)
 }
 
@@ -111,4 +112,15 @@ export function onMachine<Source extends object>(
   root: string,
 ): (Source & { readonly hardware: (stateDirectory: string) => Hardware })[] {
   return sources.map((source) => ({ ...source, hardware: (directory) => readHardware(root, directory) }))
+}
+
+/** The same for the files in effect, with the hardware for which they were applied: a device may have come since. */
+export function asApplied<Source extends object>(
+  sources: readonly Source[],
+  root: string,
+): ReturnType<typeof onMachine<Source>> {
+  const applied = parsed(readIfPossible(join(root, machineMarks.hardware)))
+  return applied
+    ? sources.map((source) => ({ ...source, hardware: () => applied }))
+    : onMachine(sources, root)
 }

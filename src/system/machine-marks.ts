@@ -10,6 +10,8 @@ export const machineMarks = {
   imageRefused: '/run/muster/image-refused',
   /** JSON: a `DataDiskState`. Exists if the configuration has data disks. */
   dataDisks: '/run/muster/data-disks.json',
+  /** JSON: the `Hardware` that the rules in effect were matched with. */
+  hardware: '/run/muster/hardware.json',
   /** JSON: the `LanSetting` that the agent has made in this boot, or null once it has taken that back. */
   lanAddress: '/run/muster/lan.json',
   /** Exists if this system runs in a container of `muster lab rehearse`. */

@@ -119,6 +119,7 @@ it('a node names a rule that no machine matches, a shared serial number and a sh
   const own = {
     all: ['a', 'b'],
     matched: ['a'],
+    digests: [],
     isBySerial: true,
     givesName: true,
     conflicts: [],

@@ -1,4 +1,7 @@
 // Proves what the rules under `machines:` do on which hardware, and that each mistake gets one clear error.
+import { needsOf } from '../../src/cli/commands/image-build.ts'
+import { mountsOfSite } from '../../src/cli/apps/site-mounts.ts'
+import { ownDigestOf } from '../../src/config/index.ts'
 import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -76,6 +79,7 @@ it('a change concerns only the machines that its rule matches', () => {
       ['stick', 'nothing'],
     ]),
     unmatched: ['spare'],
+    overriding: [],
   })
   const { actions, unmatched } = actionsOf(head, text, [
     { ...nodes[0]!, canReload: false },
@@ -86,6 +90,7 @@ it('a change concerns only the machines that its rule matches', () => {
 
 it.each([
   [site('{match: {arch: amd64}, hostname: one}'), 'the hostname one to till, stick'],
+  [site('{match: {arch: amd64}, muster: {listen: {announce: [203.0.113.7]}}}'), 'one address to till, stick'],
   [site('{match: {arch: amd64}, muster: {roles: [worker]}}'), 'no node that may be a server'],
   [
     site('{match: {arch: amd64}, location: a}', '{match: {name: till}, location: b}'),
@@ -110,6 +115,11 @@ it("a node's own file becomes a rule, unless that would change its settings", ()
   })
   expect(readOn(text, stick).config!.zone).toBe('')
   expect(take(text, own)).toEqual({ text })
+  const ownFiles = [{ name: '50_own.yaml', digest: ownDigestOf({ path: '', text: own }) }]
+  const previewOf = (next: string) =>
+    actionsOf(head, next, [{ ...nodes[0]!, report: { ...nodes[0]!.report, ownFiles } }])
+  expect(previewOf(text)).toMatchObject({ actions: new Map([['till', 'nothing']]), overriding: [] })
+  expect(previewOf(text.replace('zone: hall', 'zone: yard')).overriding).toEqual(['50_own.yaml on till'])
   expect(take(head, 'muster: {control_plane: 1}')).toEqual({
     fault: expect.stringContaining('same on all nodes'),
   })
@@ -132,4 +142,18 @@ it('a machine keeps what it has had, and a placeholder is no serial number', () 
   }
   write('sys/class/dmi/id/product_serial', '0042\n')
   expect(readHardware(root.path, 'state')).toMatchObject({ memoryGB: 8, devices: till.devices, name: 'till' })
+})
+
+it('a narrower rule that comes later is an exception', () => {
+  const text = site('{match: {arch: amd64}, location: a}', '{match: {arch: amd64, name: till}, location: b}')
+  expect(validateConfig([{ path: '', text }], 'either').config).toBeDefined()
+  expect(readOn(text, till)).toMatchObject({ config: { location: 'b' }, rules: { conflicts: [] } })
+})
+
+it('the image and the applications count on what only a rule has', async () => {
+  const text = site(
+    '{match: {name: a}, wifi: {ssid: a}, install: {encrypt: tpm, data_disks: [{name: a, mount: /srv/a}]}}',
+  )
+  expect(await needsOf(text)).toMatchObject({ wifi: true, secureBoot: true })
+  expect(mountsOfSite({ path: '', text })).toContain('/srv/a')
 })

@@ -90,13 +90,15 @@ it.each([
   ['{}', `write_files: [${registries}, ${file('/etc/ssl/own.pem')}]`, 'k3s', 'nothing'],
   ['{}', `write_files: [${registries}, ${file('/etc/ssl/other.pem')}]`, 'reboot', 'nothing'],
   ['{}', `write_files: [${file('/etc/rancher/k3s/registries.yaml', ', append: true')}]`, 'reboot', 'nothing'],
-  [two, 'users: [{name: bob}]', 'live', 'nothing'],
-  [two, 'users: [{name: bob, passwd: $6$a$b}]', 'agent', 'nothing'],
+  [two, 'users: [{name: ann}]', 'live', 'nothing'],
+  [two, 'users: [{name: bob}]', 'reboot', 'nothing'],
+  [two, 'users: [{name: bob, uid: 1001}]', 'live', 'nothing'],
+  [two, 'users: [{name: ann, passwd: $6$a$b}]', 'agent', 'nothing'],
   ...[
     'runcmd: [usermod -aG video bob]',
     'stages: {boot: [{authorized_keys: {bob: [github:bob]}}]}',
     `write_files: [${file('/etc/bob', ', owner: bob')}]`,
-  ].map((more) => [`${two}\n${more}`, `users: [{name: bob}]\n${more}`, 'reboot', 'nothing']),
+  ].map((more) => [`${two}\n${more}`, `users: [{name: ann}]\n${more}`, 'reboot', 'nothing']),
 ])('from %s to %s, a machine needs: %s, and an agent alone: %s', (from, to, machine, agent) => {
   expect(actionFor(config(from), config(to), 'machine')).toBe(machine)
   expect(actionFor(config(from), config(to), 'agent')).toBe(agent)

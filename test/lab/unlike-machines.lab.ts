@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, 
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
-import type { MachineItem, MachineList } from '../../src/api/machine-resources.ts'
+import type { HardwareItem } from '../../src/api/machine-resources.ts'
 import { newNetwork } from '../../src/client/operator.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { hostOf } from '../../src/lab/state.ts'
@@ -88,9 +88,11 @@ function applying(text: string): readonly string[] {
   return ['config', 'apply', '--file', join(directory, 'site.yaml'), ...keyFlag]
 }
 
-async function machines(lab: Lab): Promise<readonly MachineItem[]> {
+async function machines(lab: Lab): Promise<readonly HardwareItem[]> {
   const { stdout } = await lab.exec('h1', ['muster', 'get', 'machines', '-o', 'json'])
-  return (JSON.parse(stdout) as MachineList).items.toSorted((a, b) => a.name.localeCompare(b.name))
+  return (JSON.parse(stdout) as { items: { node: HardwareItem }[] }).items
+    .map(({ node }) => node)
+    .toSorted((a, b) => a.name.localeCompare(b.name))
 }
 
 const reasonOf = (said: Said, host: string, type: string): string | undefined =>

@@ -113,7 +113,7 @@ scenario("an SSH key, a node's own file and a mirror, without a reboot", async (
     await owner.on(
       'laptop',
       `ssh-keygen -q -t ed25519 -N '' -f out/new; muster config import
-      sed -i "s|^users:|&\\n  - {name: new, groups: [admin], ssh_authorized_keys: ['$(cat out/new.pub)']}|" site.yaml
+      sed -i "s|^users:|&\\n  - {name: new, uid: 1500, groups: [admin], ssh_authorized_keys: ['$(cat out/new.pub)']}|" site.yaml
       muster config apply`,
     )
     expect(await Promise.all([1, 2, 3].map(logsIn))).toEqual(['0', '0', '0'])

@@ -47,13 +47,14 @@ export function createDiskProbe(root: string, stateDirectory: string, run: RunPr
 function timeBlocking(path: string): number {
   const [descriptor, times, startedAt] = [openSync(path, 'w', 0o600), [] as number[], performance.now()]
   try {
-    while (times.length < writes && performance.now() - startedAt < firstMsMax) {
+    while (times.length < writes && (times.length < 2 || performance.now() - startedAt < firstMsMax)) {
       const before = performance.now()
       writeSync(descriptor, entry)
       fdatasyncSync(descriptor)
       times.push(performance.now() - before)
     }
-    return median(times)
+    // A boot keeps processor and disk busy, and only this probe counts for the first servers.
+    return Math.min(...times)
   } finally {
     closeSync(descriptor)
     rmSync(path)

@@ -43,8 +43,8 @@ SSH keys, and users and files that a machine would not create. The exit code is 
     subject: 'agent',
     summary: 'Roll out a new configuration to every node, and wait until it is applied',
     description: `FILE replaces the file that contains the token on every node. The command shows the difference, and applies the
-cluster settings in the file first. In a site folder, it stops if a colleague has changed the site. Nodes take the file
-one at a time, and reboot only if the change needs it. One that is less healthy than before rolls back, and halts the rollout.
+cluster settings in the file first. In a site folder, it stops if a colleague has changed the site. Nodes take it
+one at a time, and reboot only if they must. One that is less healthy than before rolls back, and halts the rollout.
 Control it with \`muster rollout status\`, \`pause\`, \`resume\` or \`abort\`. See docs/guides/changing.md.`,
     flags: {
       file: {

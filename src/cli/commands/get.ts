@@ -11,7 +11,6 @@ import {
   conditionColumns,
   controllerColumns,
   explanationText,
-  machinesText,
   nodeColumns,
   operationsText,
   peerColumns,
@@ -58,12 +57,6 @@ export const getCommands: readonly Command[] = [
     ),
     isUnlisted: true,
   },
-  readCommand(
-    'get machines',
-    "List each node's hardware, and the rules under `machines:` that match it",
-    (client, options) => client.machines(options),
-    machinesText,
-  ),
   readCommand(
     'get plan',
     'Show the plan that the voters agreed on',

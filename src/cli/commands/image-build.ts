@@ -337,15 +337,15 @@ export interface Needs extends Readonly<Record<'k3s' | 'wifi' | 'secureBoot', bo
 }
 
 export async function needsOf(text: string): Promise<Needs> {
-  const { readConfig } = await import('../../config/index.ts')
+  const { everyConfig } = await import('../../config/index.ts')
   const { readInstallOptions } = await import('../../os/install/install-options.ts')
-  const { config } = readConfig([{ path: '', text }], 'machine')
-  const { options } = readInstallOptions(config?.machine.install)
+  const configs = everyConfig({ path: '', text })
+  const options = configs.map(({ machine }) => readInstallOptions(machine.install).options)
   return {
-    k3s: config?.k3s.enabled !== false,
-    wifi: config?.machine.wifi !== undefined,
-    secureBoot: options.encrypt === 'tpm',
-    arguments: options.kernelArguments ?? [],
+    k3s: configs.length === 0 || configs.some(({ k3s }) => k3s.enabled),
+    wifi: configs.some(({ machine }) => machine.wifi !== undefined),
+    secureBoot: options.some(({ encrypt }) => encrypt === 'tpm'),
+    arguments: options[0]?.kernelArguments ?? [],
   }
 }
 

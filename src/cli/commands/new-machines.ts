@@ -1,31 +1,34 @@
+import type { HardwareItem } from '../../api/machine-resources.ts'
+import type { ListedMachine } from '../machines/text.ts'
 import { apiVersion } from '../../api/resources.ts'
 import type { MachineWatch } from '../../client/connect/machines.ts'
 import { MusterError } from '../../errors/index.ts'
 import { formatTable } from '../../terminal/table.ts'
-import { rootOf } from '../agent-access.ts'
-import { type Command, type Invocation, outputFlag, rootFlag } from '../command.ts'
+import { clientOf, rootOf } from '../agent-access.ts'
+import { agentFlags, type Command, type Invocation, outputFlag, rootFlag } from '../command.ts'
 import { signingFlags } from '../operator-key.ts'
 import { formatOf, printResource } from '../render.ts'
-import { openSiteSocket } from '../site-access.ts'
+import { isForSite, openSiteSocket } from '../site-access.ts'
 import { folderOf } from '../site-defaults.ts'
+
+const hardwareMs = 15_000
 
 /** Commands about machines that may not be nodes yet. */
 export const newMachineCommands: readonly Command[] = [
   {
     path: ['get', 'machines'],
-    usesSite: true,
-    summary: "List the site's machines, including those that are still installing",
-    description: 'Run it in the site folder. It searches the local network and the relays.',
-    flags: { ...outputFlag, ...signingFlags },
-    examples: ['muster get machines', 'muster get machines -o json'],
+    subject: 'agent',
+    summary: "List the site's machines with their hardware, including those that are still installing",
+    description: `In the site folder, it searches the local network and the relays. Elsewhere, it lists only the nodes. RULES are those
+under \`machines:\` that match; \`-o wide\` shows all that they can match.`,
+    flags: { ...outputFlag, ...signingFlags, ...agentFlags },
+    examples: ['muster get machines', 'muster get machines -o wide'],
     run: async (invocation) => {
-      const watch = await machineWatchOf(invocation)
       const { machineColumns } = await import('../machines/text.ts')
-      const { items, tried } = await watch.search(invocation.signal)
-      if (items.length === 0) throw new MusterError('ERR_SITE_NOT_FOUND', { path: 'the site', detail: tried })
+      const items = await listMachines(invocation)
       const resource = { apiVersion, kind: 'MachineList', items } as const
       await printResource(invocation.terminal, formatOf(invocation), resource, (view) =>
-        formatTable(machineColumns, items, view),
+        formatTable(machineColumns(items), items, view),
       )
     },
   },
@@ -64,6 +67,23 @@ that disk of that machine, until it reboots.`,
     },
   },
 ]
+
+async function listMachines(invocation: Invocation): Promise<readonly ListedMachine[]> {
+  const nodes = async (signal: AbortSignal): Promise<readonly HardwareItem[]> =>
+    (await (await clientOf(invocation)).machines({ signal })).items
+  if (invocation.host !== undefined || !isForSite(invocation))
+    return (await nodes(invocation.signal)).map((node) => ({ id: node.nodeId, name: node.name, node }))
+  const { items, tried } = await (await machineWatchOf(invocation)).search(invocation.signal)
+  if (items.length === 0) throw new MusterError('ERR_SITE_NOT_FOUND', { path: 'the site', detail: tried })
+  // The list matters most while a site is new or broken, when no node may be able to tell.
+  const hasNodes = items.some(({ state }) => state === 'ready' || state === 'joining')
+  const signal = AbortSignal.any([invocation.signal, AbortSignal.timeout(hardwareMs)])
+  const known = hasNodes ? await nodes(signal).catch(() => []) : []
+  return items.map((item) => {
+    const node = known.find(({ nodeId }) => nodeId === item.id)
+    return { ...item, ...(node && { node }) }
+  })
+}
 
 export async function machineWatchOf(invocation: Invocation): Promise<MachineWatch> {
   const site = folderOf(invocation)

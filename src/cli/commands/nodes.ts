@@ -1,5 +1,3 @@
-import { printable } from '../../client/review.ts'
-import { listed } from '../../core/status/phrases.ts'
 import { hasCode } from '../../errors/index.ts'
 import { clientOf, optionsOf } from '../agent-access.ts'
 import { durationMs, timeoutMsOf, usage } from '../arguments.ts'
@@ -140,10 +138,11 @@ async function locate(invocation: Invocation): Promise<void> {
   const seconds = text === '0' ? 0 : Math.ceil(durationMs('for', text) / 1_000)
   if (seconds > 240) throw usage('--for: the longest time is 4m')
   const { description, signals } = await (await clientOf(invocation)).locate(seconds, optionsOf(invocation))
+  const { printable } = await import('../../client/review.ts')
   const outcome =
     signals.length === 0
       ? 'It has nothing that can beep or blink.'
-      : `For ${seconds} s, look out for ${listed(signals)}.`
+      : `For ${seconds} s, look out for ${signals.join(', ')}.`
   const lines =
     seconds === 0 ? ['The signal has ended.'] : [description && `The machine: ${description}.`, outcome]
   for (const line of lines.filter(Boolean)) invocation.terminal.stdout.write(`${printable(line)}\n`)

@@ -33,10 +33,11 @@ export async function setupCard({ words, terminal }: Invocation, machine: Machin
 async function checkCanJoin(root: string, sources: readonly GatheredSource[]): Promise<void> {
   const { readConfig } = await import('../../config/index.ts')
   const { imageSources } = await import('../../os/boot/gather-config.ts')
+  const { onMachine } = await import('../../system/hardware.ts')
   const { wpaSupplicant } = await import('../../os/boot/wifi.ts')
   const refusal = (why: string): MusterError =>
     new MusterError('ERR_CARD', { detail: `its configuration ${why}` })
-  const { config } = readConfig([...imageSources(root), ...sources], 'machine')
+  const { config } = readConfig(onMachine([...imageSources(root), ...sources], root), 'machine')
   if (config === undefined) throw refusal("contradicts the image's own")
   if ((config.token ?? config.tokenFile) === undefined) throw refusal('has no token')
   if (config.machine.wifi !== undefined && !existsSync(join(root, wpaSupplicant)))

@@ -89,7 +89,9 @@ class MachineScreen implements Disposable {
     } else if (this.#question === undefined) {
       const width = this.#redraw.columns
       this.#redraw.draw(
-        items.length === 0 ? folded(searching, width, 0) : formatTable(machineColumns, items, { width }),
+        items.length === 0
+          ? folded(searching, width, 0)
+          : formatTable(machineColumns(items), items, { width }),
       )
       const next = items.find((item) => item.erasable.length > 0 && !this.#asked.has(keyOf(item)))
       if (next !== undefined && this.#mayAsk) void this.#ask(next)

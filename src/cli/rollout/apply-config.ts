@@ -140,5 +140,9 @@ function settingsText(settings: readonly SpecChange[]): string {
   const lines = settings.map(
     ({ key, from, to }) => `  ${printable(`${key}: ${valueText(from) || '-'} -> ${valueText(to) || '-'}`)}\n`,
   )
+  if (settings.some(({ key }) => /^lan\b/.test(key)))
+    lines.push(
+      'All nodes change their addresses together, and do not go back if the router is unreachable.\n',
+    )
   return lines.length === 0 ? '' : `These cluster settings change immediately:\n${lines.join('')}`
 }

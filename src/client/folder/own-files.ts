@@ -65,5 +65,5 @@ export function withOwnFiles(
   if (conflict !== undefined) return { fault: conflict }
   return sameData(alone?.config, now.config) && together?.rules?.imported.length === files.length
     ? { text }
-    : { fault: 'its settings would change, because its files count in another order than rules' }
+    : { fault: 'its settings would change, because a rule always overrides site.yaml, and its files do not' }
 }

@@ -1,7 +1,9 @@
-import type { MachineItem } from '../../api/machine-resources.ts'
+import { isStaticAddress } from '../../config/site-file.ts'
+import type { HardwareItem } from '../../api/machine-resources.ts'
 import type { RolloutItem } from '../../api/resources.ts'
 import {
   actionFor,
+  type AgentConfig,
   type ChangeAction,
   type ConfigReading,
   readConfig,
@@ -17,7 +19,7 @@ export type Node = Pick<RolloutItem, 'nodeId' | 'name'> & {
   readonly hasImage: boolean
   /** Whether it runs 0.6.0 or later. An older one reboots for every change. */
   readonly canReload: boolean
-  readonly report: MachineItem['report']
+  readonly report: HardwareItem['report']
 }
 
 export interface NodeActions {
@@ -25,10 +27,17 @@ export interface NodeActions {
   readonly actions: ReadonlyMap<string, ChangeAction | undefined>
   /** The rules that match none of the nodes; empty unless all have told. */
   readonly unmatched: readonly string[]
+  /** The files of nodes that override the rules for them, as `50_own.yaml on h2`. */
+  readonly overriding: readonly string[]
 }
 
-export function readOn(text: string, hardware: Hardware | undefined, hasImage = true): ConfigReading {
-  const source = { path: 'site.yaml', text, ...(hardware && { hardware: () => hardware }) }
+export function readOn(
+  text: string,
+  hardware: Hardware | undefined,
+  hasImage = true,
+  ownDigests: readonly string[] = [],
+): ConfigReading {
+  const source = { path: 'site.yaml', text, ownDigests, ...(hardware && { hardware: () => hardware }) }
   return readConfig([source], hasImage ? 'machine' : 'agent')
 }
 
@@ -38,7 +47,14 @@ export function actionsOf(before: string, after: string, nodes: readonly Node[])
   const read = (text: string, { report, hasImage }: Node): ConfigReading => {
     const key = `${hasImage} ${text}`
     if (!plain.has(key)) plain.set(key, readOn(text, undefined, hasImage))
-    return plain.get(key)!.rules && report ? readOn(text, report.hardware, hasImage) : plain.get(key)!
+    return plain.get(key)!.rules && report
+      ? readOn(
+          text,
+          report.hardware,
+          hasImage,
+          report.ownFiles.map(({ digest }) => digest),
+        )
+      : plain.get(key)!
   }
   const all = nodes.map((node) => ({ ...node, was: read(before, node), is: read(after, node) }))
   refuseBroken(
@@ -64,6 +80,11 @@ export function actionsOf(before: string, after: string, nodes: readonly Node[])
   const names = all.every(({ report }) => report !== null) ? (all[0]?.is.rules?.all ?? []) : []
   return {
     actions: new Map(all.map((node) => [node.nodeId, actionOf(node)])),
+    overriding: all.flatMap(({ name, report, is: { rules } }) =>
+      (rules?.matched.length ? (report?.ownFiles ?? []) : [])
+        .filter(({ digest }) => !rules?.digests.includes(digest))
+        .map((file) => `${file.name} on ${name}`),
+    ),
     unmatched: names.filter((name) => !matched.has(name)),
   }
 }
@@ -82,6 +103,12 @@ function refuseBroken(nodes: readonly (Node & { readonly is: ConfigReading })[],
   for (const [hostname, same] of Map.groupBy(named, ({ is }) => is.config?.hostname))
     if (same.length > 1)
       refuse(`its rules give the hostname ${hostname} to ${listed(same.map(({ name }) => name))}`)
+  const addressed = nodes.flatMap(({ name, is: { config, rules } }) =>
+    (rules?.matched.length && config ? addressesIn(config) : []).map((what) => ({ name, what })),
+  )
+  for (const same of Map.groupBy(addressed, ({ what }) => what).values())
+    if (new Set(same.map(({ name }) => name)).size > 1)
+      refuse(`its rules give one address to ${listed(same.map(({ name }) => name))}`)
   const canServe = ({ is: { config, rules } }: (typeof nodes)[number]): boolean =>
     rules === undefined ||
     (config?.k3s.enabled === true && config.roles.includes('control-plane') && !config.isWitness)
@@ -92,4 +119,11 @@ function refuseBroken(nodes: readonly (Node & { readonly is: ConfigReading })[],
     nodes.some(({ is }) => is.rules?.matched.length)
   )
     refuse('its rules leave no node that may be a server')
+}
+
+function addressesIn({ machine, listen }: AgentConfig): readonly string[] {
+  const files = machine.writeFiles.flatMap(({ path, content = '' }) =>
+    path.endsWith('.network') && isStaticAddress(content) ? content : [],
+  )
+  return [...files, ...listen.announce]
 }

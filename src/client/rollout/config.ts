@@ -132,7 +132,7 @@ async function previewOf(
   // Below level 6, the responding node may be too old to tell.
   const machines = level < 6 ? [] : (await session.call('GET /v1/machines')).items
   const reports = new Map(machines.map(({ nodeId, report }) => [nodeId, report]))
-  const { actions, unmatched } = actionsOf(
+  const { actions, unmatched, overriding } = actionsOf(
     before,
     text,
     items.map((item) => ({
@@ -144,6 +144,11 @@ async function previewOf(
   )
   for (const name of unmatched)
     session.warn('rule-unmatched', `no node matches the rule ${name}; see \`muster get machines -o wide\``)
+  for (const file of overriding)
+    session.warn(
+      'rule-overridden',
+      `${file} overrides the rules for that node; \`muster config import\` takes it in`,
+    )
   const nodes = items.map(({ nodeId, name, role }) => {
     const consequence = consequences[actions.get(nodeId) ?? 'unknown']
     return { nodeId, name, role, consequence: without.includes(nodeId) ? 'left-out' : consequence }

@@ -1745,7 +1745,14 @@ export const conditionCatalogue = {
         reasons: ['Conflict', 'SharedName'],
         cause:
           'Two rules that match this machine give one key different values, or a rule gives two machines one hostname.',
-        action: 'Make the matches exclude each other, and run `muster config apply`.',
+        action: 'Correct the rules, and run `muster config apply`.',
+      },
+      {
+        status: 'false',
+        reasons: ['Pending'],
+        cause:
+          'The machine got its name or a device after its boot, so a rule that matches is not in effect.',
+        action: 'Run `muster rollout restart --only NODE`.',
       },
       {
         status: 'false',

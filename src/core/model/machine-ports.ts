@@ -16,7 +16,7 @@ export interface DiskHealth {
 
 /** Port: the disks that hold this node's data. */
 export interface DiskProbe {
-  /** The usual time of a small synced write at the start of the agent; undefined if it could not write. */
+  /** The best time of a small synced write at the start of the agent; undefined if it could not write. */
   readonly firstSyncMs: number | undefined
   /** A card may ignore flushes, and so seem fast. */
   readonly isCard: boolean

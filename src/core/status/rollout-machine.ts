@@ -89,7 +89,7 @@ export function rolloutStatusText({ progress, detail }: Pick<RolloutMachine, 'pr
     case 'getting':
       return `Downloading${because}`
     case 'ready':
-      return detail === withoutReboot ? 'Waiting for its turn' : 'Waiting to reboot'
+      return detail === withoutReboot ? 'Waiting to apply' : 'Waiting to reboot'
     case 'resting':
       return isHeld({ detail }) ? `Reboot ${detail}` : 'Reboot postponed'
     case 'restarting':

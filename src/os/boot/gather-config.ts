@@ -2,11 +2,11 @@ import { chmodSync, rmSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { configPaths, imageFiles, kernelParameters, systemPaths } from '../model/layout.ts'
 import type { AgentConfig, ConfigSource, Diagnostic, Rule } from '../../config/index.ts'
-import { asWarnings, readConfig, readSeed, unwrapVolume, withSiteFile } from '../../config/index.ts'
+import { asWarnings, defaults, readConfig, readSeed, unwrapVolume, withSiteFile } from '../../config/index.ts'
 import type { TriedConfig } from '../site-config/site-config.ts'
 import { errorLocations, siteConfigOfMachine } from '../site-config/site-config.ts'
 import { errorText, messageOf } from '../../errors/index.ts'
-import { onMachine } from '../../system/hardware.ts'
+import { asApplied, onMachine } from '../../system/hardware.ts'
 import { savedText } from '../../system/saved-text.ts'
 import { siteFilesRule } from './checks/site-files-rule.ts'
 import type { Machine, MachineMode } from './machine.ts'
@@ -78,7 +78,7 @@ export async function gatherConfig(machine: Machine, mode: MachineMode): Promise
   if (kept !== undefined && reading?.config !== undefined) {
     const note = 'the configuration has errors: using the one from the last good boot'
     return {
-      sources: kept,
+      sources: onMachine(kept, machine.root),
       config: reading.config,
       diagnostics: first.diagnostics,
       notes: [...notes, note],
@@ -304,6 +304,9 @@ export function placeGathered(
       rmSync(under(root, `${gatheredDirectory}/${name}`))
     }
   }
+  const hardware = sources[0]?.hardware?.(defaults.stateDirectory)
+  if (hardware !== undefined)
+    writeWhole(root, systemPaths.hardware, JSON.stringify(hardware), { mode: 0o600 })
   // These files contain the token.
   makeDirectory(root, gatheredDirectory, { mode: 0o700 })
   keepPrivate(root, `${systemPaths.config}/${configPaths.cloudConfig}`)
@@ -327,7 +330,7 @@ function keepPrivate(root: string, directory: string): void {
 
 /** The configuration that was gathered at this boot. */
 export function placedSources(root: string): readonly GatheredSource[] {
-  return onMachine(directorySources(root, gatheredDirectory, ''), root)
+  return asApplied(directorySources(root, gatheredDirectory, ''), root)
 }
 
 const goodPath = `${systemPaths.config}/${configPaths.goodConfig}`

@@ -37,7 +37,8 @@ export async function reloadConfig(
   const before = readConfig(sources, 'machine').config
   const next = await gatherTrial(machine)
   for (const note of next.notes) say(note)
-  if (next.config === undefined) return
+  if (next.config === undefined)
+    return (await site.isOnTrial()) ? site.refuse(next.notes.join('; ')) : undefined
   const action = before && actionFor(before, next.config, 'machine')
   if (before === undefined || action === undefined || action === 'reboot') {
     say('the configuration needs a reboot')

@@ -1,6 +1,6 @@
 import { changedFiles } from '../../config/index.ts'
 import { systemPaths } from '../model/layout.ts'
-import { endedLogins, type Logins, restoreLeftovers } from './undo.ts'
+import { closeHomes, endedLogins, type Logins, restoreLeftovers } from './undo.ts'
 import { randomBytes } from 'node:crypto'
 import type { MachineConfig, StageStep, User } from '../../config/index.ts'
 import { errorText } from '../../errors/index.ts'
@@ -132,6 +132,7 @@ export class StageRunner {
     const later = planOf(after)
     await this.#do('users', () => later)
     restoreLeftovers(root, earlier, later)
+    closeHomes(root, logins, loginsOf(after))
     // A directory that only looks like a machine has no sessions. The program fails for a user without one.
     if (root === '')
       for (const uid of endedLogins(logins, loginsOf(after)))

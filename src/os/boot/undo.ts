@@ -1,10 +1,10 @@
-import { cpSync, rmSync } from 'node:fs'
+import { cpSync, lstatSync, rmSync } from 'node:fs'
 import type { User } from '../../config/index.ts'
 import { persistentPaths, systemPaths } from '../model/layout.ts'
 import { parse } from './accounts.ts'
 import type { Action } from './actions.ts'
 import type { UserKeys } from './plan-keys.ts'
-import { exists, under } from './rooted-files.ts'
+import { exists, makeDirectory, under } from './rooted-files.ts'
 
 // What a reboot takes away, for a change in the running system.
 
@@ -17,6 +17,18 @@ export function restoreLeftovers(root: string, earlier: readonly Action[], later
     const original = `${systemPaths.image}${path}`
     if (exists(root, original)) cpSync(under(root, original), under(root, path))
     else rmSync(under(root, path), { force: true })
+  }
+}
+
+/** Gives the homes that no user has any more to root. Otherwise the next user with that id could read them. */
+export function closeHomes(root: string, before: Logins, after: Logins): void {
+  const [earlier, later] = [parse(before.passwd), parse(after.passwd)]
+  const used = new Set([...later.values()].map((fields) => fields[5]))
+  for (const { name } of before.users) {
+    const [, , uid, , , home = ''] = earlier.get(name) ?? []
+    const found = used.has(home) ? undefined : lstatSync(under(root, home), { throwIfNoEntry: false })
+    if (found?.isDirectory() && uid !== '0' && found.uid === Number(uid))
+      makeDirectory(root, home, { mode: 0o700, ids: { uid: 0, gid: 0 } })
   }
 }
 

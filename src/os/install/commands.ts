@@ -117,7 +117,7 @@ export async function runInstall(request: InstallRequest): Promise<InstallReport
       afterwards: 'nothing',
     }
   }
-  if (options.encrypt === 'none' && wantsEncryption([...inImage, ...cloudConfig]))
+  if (options.encrypt === 'none' && wantsEncryption([...inImage, ...cloudConfig], root))
     throw cannotEncrypt('`install.encrypt` must be in the configuration that is installed, not in the image')
   // Install media that stays attached must still hand over to an installed disk.
   if (refusal && (!request.unattended || (await isFile(options.device)))) throw refusal
@@ -259,8 +259,8 @@ function sourcesOf(files: readonly CloudConfigFile[]): readonly ConfigSource[] {
   return files.map(({ name, text }) => ({ path: name, text }))
 }
 
-function wantsEncryption(files: readonly CloudConfigFile[]): boolean {
-  const { config } = readConfig(sourcesOf(files), 'machine')
+function wantsEncryption(files: readonly CloudConfigFile[], root: string): boolean {
+  const { config } = readConfig(onMachine(sourcesOf(files), root), 'machine')
   return readInstallOptions(config?.machine.install).options.encrypt === 'tpm'
 }
 

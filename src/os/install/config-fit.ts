@@ -1,4 +1,4 @@
-import { readConfig } from '../../config/index.ts'
+import { type AgentConfig, everyConfig } from '../../config/index.ts'
 import { MusterError, usage } from '../../errors/index.ts'
 import { layoutFault } from './foreseen-faults.ts'
 import { readInstallOptions } from './install-options.ts'
@@ -15,7 +15,12 @@ interface MediaFiles {
 
 /** Throws ERR_USAGE or ERR_KERNEL_ARGUMENTS if no machine would install the image of this install media with this configuration. */
 export function requireFit(media: MediaFiles, text: string): void {
-  const { options } = readInstallOptions(readConfig([{ path: '', text }], 'machine').config?.machine.install)
+  const configs = everyConfig({ path: '', text })
+  for (const config of configs.length === 0 ? [undefined] : configs) requireFitOf(media, config)
+}
+
+function requireFitOf(media: MediaFiles, config: AgentConfig | undefined): void {
+  const { options } = readInstallOptions(config?.machine.install)
   const [root, entry] = [media.files.get(imageFiles.root), media.files.get(imageFiles.installed)]
   if (options.source !== undefined || root === undefined || entry === undefined) return
   const fault = layoutFault(options.partitions, { rootBytes: root.bytes, entryBytes: entry.bytes })

@@ -1,4 +1,4 @@
-import { onMachine } from '../../system/hardware.ts'
+import { asApplied } from '../../system/hardware.ts'
 import { join } from 'node:path'
 import type { AgentConfig, RegistryAuthBlock } from '../../config/index.ts'
 import {
@@ -28,7 +28,7 @@ async function configOf(root: string): Promise<AgentConfig | undefined> {
   const read = readerOf(root)
   const paths = (await pathsIn(root, '/etc/muster')).filter((path) => /\.ya?ml$/.test(path))
   const { config } = readConfig(
-    onMachine(
+    asApplied(
       paths.toSorted().map((path) => ({ path, text: read(path) })),
       root,
     ),

@@ -85,10 +85,12 @@ function stateOf({ root }: DirectoryMachine): object {
 }
 
 it.skipIf(process.getuid?.() !== 0)('a live change ends in the same state as a boot with it', async () => {
+  let compared = 0
   const fresh = await Promise.all(configurations.map(booted))
   for (const [from, before] of configurations.entries())
     for (const [to, after] of configurations.entries()) {
-      expect(actionFor(configOf(before), configOf(after), 'machine')).not.toBe('reboot')
+      if (actionFor(configOf(before), configOf(after), 'machine') === 'reboot') continue
+      compared++
       const machine = await booted(before)
       placeGathered(machine.root, {
         sources: [{ name: '40_site.yaml', path: '', text: textOf(after) }],
@@ -96,9 +98,13 @@ it.skipIf(process.getuid?.() !== 0)('a live change ends in the same state as a b
       })
       await applyLive(machine, configOf(before), configOf(after))
       expect(stateOf(machine), `from ${from} to ${to}`).toEqual(stateOf(fresh[to]!))
+      for (const home of globSync('{home,srv}/*', { cwd: machine.root }))
+        if (!machine.read('/etc/passwd').includes(`:/${home}:`))
+          expect(lstatSync(join(machine.root, home)).uid).toBe(0)
       machine.remove()
     }
   for (const machine of fresh) machine.remove()
+  expect(compared).toBeGreaterThan(50)
 })
 
 it('those configurations have every key of a user that applies live', () => {

@@ -1,6 +1,7 @@
+import { virtualIpsOf } from '../../../config/site-address.ts'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { MachineItem, MachineReport } from '../../../api/machine-resources.ts'
+import type { HardwareItem, MachineReport } from '../../../api/machine-resources.ts'
 import { clipped } from '../../../api/report-limits.ts'
 import { apiVersion } from '../../../api/resources.ts'
 import type { MachinePorts } from '../../../components/machine.ts'
@@ -11,7 +12,7 @@ import { isWitness, membersById } from '../../../core/model/member.ts'
 import { assignmentOf, type NodeAssignment } from '../../../core/model/plan.ts'
 import { diskClassOf } from '../../../core/model/shown-machine.ts'
 import { ahead } from '../../../system/ahead.ts'
-import { type Hardware, hardwareFile } from '../../../system/hardware.ts'
+import { asApplied, type Hardware, hardwareFile } from '../../../system/hardware.ts'
 import { JsonCache } from '../../../system/json-cache.ts'
 import { machineMarks } from '../../../system/machine-marks.ts'
 import { notYet } from '../../api/respond.ts'
@@ -23,7 +24,7 @@ import { descriptionOf, machineReport, ownFilesIn, reportCodec } from './report.
 import { rulesCondition, shownRules } from './rules.ts'
 
 export interface MachinesFeature extends Serving<'machines' | 'own-config' | 'locate'> {
-  /** `MachineItem.description`. */
+  /** `HardwareItem.description`. */
   readonly describe: (id: NodeId) => string
   /** Lines for `muster why` that help to find the nodes that are offline. */
   readonly whereabouts: () => readonly string[]
@@ -49,7 +50,13 @@ export function machinesFeature(context: Context, observer: () => SiteObserver):
   const memberOf = (id: NodeId) => membersById(glance().membership).get(id)
   /** After a power cut, a node that stays off has no record. */
   let remembered: Readonly<Record<NodeId, string>> = {}
-  let rules: { readonly basis: string; readonly outcome: RuleOutcome | undefined } | undefined
+  let rules:
+    | {
+        readonly basis: string
+        readonly outcome: RuleOutcome | undefined
+        readonly pending: readonly string[]
+      }
+    | undefined
   let locating = { stop: new AbortController(), ended: Promise.resolve() as Promise<unknown> }
 
   const describe = (id: NodeId): string => {
@@ -73,6 +80,7 @@ export function machinesFeature(context: Context, observer: () => SiteObserver):
     open: machine?.openLan,
     endpoints: () =>
       context.network.peers().flatMap(({ connected, endpoint }) => (connected ? endpoint : [])),
+    virtualIps: virtualIpsOf(config),
     now: context.now,
   })
 
@@ -83,10 +91,22 @@ export function machinesFeature(context: Context, observer: () => SiteObserver):
     const hardware = { ...found, name: name ?? found.name }
     await ownCache.save({ ...hardware, name: name ?? '' })
     const sources = await ownConfig.site.sources()
-    const basis = JSON.stringify([hardware, sources.map(({ text }) => text)])
+    const applied = asApplied(sources, root)
+    const basis = JSON.stringify([
+      hardware,
+      applied[0]?.hardware(config.stateDirectory),
+      sources.map(({ text }) => text),
+    ])
     if (basis !== rules?.basis) {
       const hasRules = sources.some(({ text }) => text.includes('machines'))
-      rules = { basis, outcome: hasRules ? readConfig(sources, 'agent').rules : undefined }
+      const [outcome, inEffect] = [sources, applied].map((each) =>
+        hasRules ? readConfig(each, 'agent').rules : undefined,
+      )
+      rules = {
+        basis,
+        outcome,
+        pending: outcome?.matched.filter((rule) => !inEffect?.matched.includes(rule)) ?? [],
+      }
       const serial = rules.outcome?.isBySerial ? hardware.serial : ''
       const shown = {
         box: descriptionOf(hardware, config.location),
@@ -102,7 +122,7 @@ export function machinesFeature(context: Context, observer: () => SiteObserver):
 
   const report = async (): Promise<MachineReport> => machineReport(ports(), await ownConfig.site.sources())
 
-  async function itemOf({ nodeId, name, role, lan: address = '' }: NodeAssignment): Promise<MachineItem> {
+  async function itemOf({ nodeId, name, role, lan: address = '' }: NodeAssignment): Promise<HardwareItem> {
     const { record, liveness } = memberOf(nodeId) ?? {}
     const canTell = liveness === 'alive' && announced(record?.facts.version ?? '').level >= 6
     const answer =
@@ -145,16 +165,16 @@ export function machinesFeature(context: Context, observer: () => SiteObserver):
         return { name, record, isSelf: nodeId === self, isAlive: liveness === 'alive' }
       })
       return [
-        rules?.outcome && rulesCondition(rules.outcome, nodes, context.facts.hostname),
+        rules?.outcome && rulesCondition(rules.outcome, nodes, context.facts.hostname, rules.pending),
         ...(disks?.conditions(describe(self) && ` The machine: ${describe(self)}.`) ?? []),
         lan.condition,
       ]
     },
     routes: {
       'GET /v1/machines': async () => {
-        const items: MachineItem[] = []
+        const items: HardwareItem[] = []
         for await (const item of ahead(askedAtOnce, itemOf)(assignments())) items.push(item)
-        return { apiVersion, kind: 'MachineList', items }
+        return { apiVersion, kind: 'HardwareList', items }
       },
       'GET /v1/own-config': async () => ({
         apiVersion,

@@ -17,6 +17,8 @@ export interface LanAddressInit {
   readonly open: (() => Promise<LanLinks>) | undefined
   /** The multiaddrs of the connected peers. */
   readonly endpoints: () => readonly string[]
+  /** They come and go, and say nothing about the card's network. */
+  readonly virtualIps?: readonly string[]
   readonly now: () => number
 }
 
@@ -59,7 +61,9 @@ export class LanAddress implements Controller {
     const card = this.#choose(links.cards(), lan, current)
     if (card === undefined)
       return draft('LanAddress', 'unknown', 'NoCable', `No wired card is connected for ${address}.`)
-    const others = card.addresses.filter((each) => each !== current?.address)
+    const others = card.addresses.filter(
+      (each) => each !== current?.address && !this.#init.virtualIps?.includes(each),
+    )
     if (others.length > 0 && !others.some((each) => isInSubnet(lan, each))) {
       const message = `This node is on another network (${others[0]}), so it does not take ${address}.`
       return this.#release(draft('LanAddress', 'unknown', 'OtherNetwork', message))

@@ -2,7 +2,13 @@ import { basename } from 'node:path'
 import type { MachineReport, OwnConfigResource } from '../../../api/machine-resources.ts'
 import { clipped, lineCodec } from '../../../api/report-limits.ts'
 import type { MachinePorts } from '../../../components/machine.ts'
-import { changesAccounts, type ConfigSource, readConfig, siteFileOf } from '../../../config/index.ts'
+import {
+  changesAccounts,
+  type ConfigSource,
+  ownDigestOf,
+  readConfig,
+  siteFileOf,
+} from '../../../config/index.ts'
 import { boolean, type Codec, integer, list, oneOf, struct } from '../../../core/model/codec.ts'
 import { type Hardware, hardwareListMax } from '../../../system/hardware.ts'
 
@@ -22,7 +28,7 @@ export const reportCodec: Codec<MachineReport> = struct({
     name: word,
   }),
   rules: words,
-  ownFiles: words,
+  ownFiles: list(struct({ name: word, digest: word }), hardwareListMax),
   hasOwnAccounts: boolean,
   pending: oneOf('nothing', 'live', 'agent', 'k3s', 'reboot'),
 })
@@ -41,7 +47,9 @@ export async function machineReport(
   return {
     hardware: ports.hardware(),
     rules: cut(readConfig(sources, 'machine').rules?.matched ?? []),
-    ownFiles: cut(files.map(({ name }) => name)),
+    ownFiles: files
+      .slice(0, hardwareListMax)
+      .map(({ name, text }) => ({ name: clipped(name, textMax), digest: ownDigestOf({ path: name, text }) })),
     hasOwnAccounts: own !== undefined && changesAccounts(own.machine),
     pending: await ports.pendingAction(),
   }

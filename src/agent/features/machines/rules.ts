@@ -21,11 +21,15 @@ export interface RuledNode {
   readonly isAlive: boolean
 }
 
-/** @param hostname the name that the configuration gives this machine */
+/**
+ * @param hostname the name that the configuration gives this machine
+ * @param pending the rules that have begun to match since the configuration was applied
+ */
 export function rulesCondition(
   outcome: RuleOutcome,
   nodes: readonly RuledNode[],
   hostname: string | undefined,
+  pending: readonly string[] = [],
 ): ConditionDraft {
   const hint = 'Compare the rules in site.yaml with `muster get machines -o wide`.'
   const fault = (
@@ -34,6 +38,16 @@ export function rulesCondition(
   ): ConditionDraft => draft('RulesApplied', 'false', reason, message, hint)
   const [conflict] = outcome.conflicts
   if (conflict !== undefined) return fault('Conflict', `On this machine, ${conflict}. The later one applies.`)
+  if (pending.length > 0) {
+    const message = `This machine did not match ${listed(pending)} yet when it booted.`
+    return draft(
+      'RulesApplied',
+      'false',
+      'Pending',
+      message,
+      'Reboot it with `muster rollout restart --only NODE`.',
+    )
+  }
   const serial = nodes.find(({ isSelf }) => isSelf)?.record?.specKeys['serial']
   // A dead node with the same serial number is this machine before a reset.
   const twinBy = (isTwin: (record: NonNullable<RuledNode['record']>) => boolean): string | undefined =>
