@@ -63,6 +63,7 @@ export function validateConfig(
   target: ConfigTarget = 'machine',
   more: readonly Rule[] = [],
 ): ConfigReading {
+  const ofTexts = sources.flatMap((source) => [...sizeFaults(source), ...placeholdersIn(source.text)])
   return readConfig(
     sources,
     target === 'agent' ? 'agent' : 'machine',
@@ -70,7 +71,7 @@ export function validateConfig(
       limitsRule,
       ...rules[target].map(belowLimits),
       ...(target === 'agent' ? [] : [sharedAddressRule(sources)]),
-      () => sources.flatMap((source) => [...sizeFaults(source), ...placeholdersIn(source.text)]),
+      () => ofTexts,
       ...more,
     ],
     'new',

@@ -33,6 +33,7 @@ const forms = {
 
 /** Reports what is wrong with the rules on any machines. */
 export function checkRules(rules: readonly MachineRule[], report: Report): void {
+  const hostnames = new Map(rules.map((rule) => [rule, fixedHostnameOf(rule)]))
   for (const [index, rule] of rules.entries()) {
     const { path, settings, at, match = {} } = rule
     const place = (key: string): Parameters<Report['error']>[0] => positionOf(settings, key.split('.'), 'key')
@@ -44,7 +45,7 @@ export function checkRules(rules: readonly MachineRule[], report: Report): void 
         report.refuse(at, `${path}.match.${key}`, `expected ${what}`, 'See `muster get machines -o wide`.')
     if (Number.parseFloat(match.min_memory ?? '') > Number.parseFloat(match.max_memory ?? ''))
       report.refuse(at, `${path}.match`, 'matches no machine: `min_memory` is above `max_memory`')
-    const hostname = fixedHostnameOf(rule)
+    const hostname = hostnames.get(rule)
     if (hostname !== undefined && match.name !== undefined)
       report.refuse(
         place('hostname'),
@@ -65,7 +66,7 @@ export function checkRules(rules: readonly MachineRule[], report: Report): void 
           `contradicts the rule ${earlier.name} (line ${earlier.at.line}), which matches the same machines`,
           'Set the key in one of them. An exception must come later, and repeat the other match with more keys.',
         )
-      else if (hostname !== undefined && hostname === fixedHostnameOf(earlier))
+      else if (hostname !== undefined && hostname === hostnames.get(earlier))
         report.refuse(
           place('hostname'),
           `${path}.hostname`,

@@ -91,7 +91,10 @@ export function withRules(
 }
 
 function isImported(file: LocatedMap, rules: readonly MachineRule[]): boolean {
-  return rules.some(({ settings }) => textOf(settings) === textOf(settingsIn(file)))
+  return (
+    !file.entries.has('machines') &&
+    rules.some(({ settings }) => textOf(settings) === textOf(settingsIn(file)))
+  )
 }
 
 export function settingsDigest(settings: LocatedMap): string {
@@ -106,10 +109,9 @@ export function ownDigestOf(source: ConfigSource): string {
 
 /** Whether the second has all keys of the first with the same values. If it has more too, it is an exception to it. */
 export function narrows(one: MachineMatch = {}, other: MachineMatch = {}): boolean {
-  const [a = [], b = []] = [one, other].map((match) =>
-    Object.entries(match).map((entry) => canonicalJson(entry).toLowerCase()),
-  )
-  return a.every((each) => b.includes(each))
+  const textIn = (match: MachineMatch, key: string): string =>
+    String(match[key as keyof MachineMatch]).toLowerCase()
+  return Object.keys(one).every((key) => textIn(one, key) === textIn(other, key))
 }
 
 export function isException(earlier: MachineRule, later: MachineRule): boolean {

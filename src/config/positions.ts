@@ -48,8 +48,6 @@ export interface ConfigSource extends SavedText {
   readonly exposure?: Exposure | undefined
   /** The machine that reads it. Without one, no rule under `machines:` applies. */
   readonly hardware?: (stateDirectory: string) => Hardware
-  /** Of the machine's own files, if they are not among the sources. A rule that repeats one changes nothing. */
-  readonly ownDigests?: readonly string[]
 }
 
 /** Largest file that is read. Cloud-config travels in user-data, which providers limit to 16 to 64 KiB. */

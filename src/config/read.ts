@@ -49,6 +49,8 @@ export interface ConfigReading {
   readonly rules?: RuleOutcome
   /** The configuration with each rule in turn. */
   readonly withEachRule?: () => readonly AgentConfig[]
+  /** The same files on another machine. @param ownDigests of its own files: a rule that repeats one changes nothing */
+  readonly on?: (hardware: Hardware, ownDigests?: readonly string[]) => ConfigReading
 }
 
 /** An extra check by whatever applies a configuration, such as the installer. It only sees the well-formed part. */
@@ -91,35 +93,43 @@ export function readConfig(
 
   const all = files.flatMap(rulesOf)
   checkRules(all, report)
-  const interpret = (matched: readonly MachineRule[], to = report): Interpretation => {
-    const [own, applied] = [new Set(files), withRules(files, matched)]
-    const cleaned = applied.map((file) =>
-      own.has(file) ? file : withUsualSpellings(withoutEmptyTexts(file), report),
-    )
+  /** @param isAgain the list of rules has been checked, which takes long if it is long */
+  const interpret = (matched: readonly MachineRule[], to: Report, isAgain = true): Interpretation => {
+    const cleaned = withRules(files, matched).map((file) => {
+      if (!files.includes(file)) return withUsualSpellings(withoutEmptyTexts(file), to)
+      return isAgain
+        ? { ...file, entries: new Map([...file.entries].filter(([key]) => key !== 'machines')) }
+        : file
+    })
     return interpretFiles(cleaned, { sources, reader, rules, report: to })
   }
-  const hardware = all.length === 0 ? undefined : hardwareOf(sources, files, reader)
-  const repeated = sources.flatMap((source) => source.ownDigests ?? [])
-  const matched = all.filter(({ match }) => hardware !== undefined && isMatch(match, hardware))
-  const { config, root } = interpret(
-    matched.filter(({ settings }) => !repeated.includes(settingsDigest(settings))),
-  )
-  // Any rule may meet its machine later, when there is no person to correct it.
-  if (age === 'new' && hardware === undefined) {
-    const general = report.finish()
-    for (const rule of all) interpret([rule], withoutRepeats(report, general))
+  const readOn = (
+    hardware: Hardware | undefined,
+    to: Report,
+    ownDigests: readonly string[] = [],
+  ): ConfigReading => {
+    const matched = all.filter(({ match }) => hardware !== undefined && isMatch(match, hardware))
+    const applied = matched.filter(({ settings }) => !ownDigests.includes(settingsDigest(settings)))
+    const { config, root } = interpret(applied, to, to !== report)
+    // Any rule may meet its machine later, when there is no person to correct it.
+    if (age === 'new' && hardware === undefined && all.length > 0) {
+      const general = to.finish()
+      for (const rule of all) interpret([rule], withoutRepeats(to, general))
+    }
+    const diagnostics = to.finish()
+    const failed = diagnostics.some(({ severity }) => severity === 'error')
+    return {
+      ...(config === undefined || failed ? {} : { config }),
+      diagnostics,
+      origins: originsOf(root),
+      ...(all.length > 0 && {
+        rules: outcomeOf(files, all, matched),
+        withEachRule: () => all.flatMap((rule) => interpret([rule], createReport(new Map())).config ?? []),
+        on: (other, digests) => readOn(other, createReport(new Map()), digests),
+      }),
+    }
   }
-  const diagnostics = report.finish()
-  const failed = diagnostics.some(({ severity }) => severity === 'error')
-  return {
-    ...(config === undefined || failed ? {} : { config }),
-    diagnostics,
-    origins: originsOf(root),
-    ...(all.length > 0 && {
-      rules: outcomeOf(files, all, matched),
-      withEachRule: () => all.flatMap((rule) => interpret([rule]).config ?? []),
-    }),
-  }
+  return readOn(all.length === 0 ? undefined : hardwareOf(sources, files, reader), report)
 }
 
 /** What the machines of a site may have: the configuration without any rule, and with each. Empty if it is invalid. */

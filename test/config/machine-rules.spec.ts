@@ -1,14 +1,14 @@
 // Proves what the rules under `machines:` do on which hardware, and that each mistake gets one clear error.
 import { needsOf } from '../../src/cli/commands/image-build.ts'
 import { mountsOfSite } from '../../src/cli/apps/site-mounts.ts'
-import { ownDigestOf } from '../../src/config/index.ts'
+import { ownDigestOf, readConfig } from '../../src/config/index.ts'
 import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { withOwnFiles } from '../../src/client/folder/own-files.ts'
 import { newNetwork } from '../../src/client/operator.ts'
-import { actionsOf, readOn } from '../../src/client/rollout/config-actions.ts'
+import { actionsOf } from '../../src/client/rollout/config-actions.ts'
 import { validateConfig } from '../../src/client/validate-config.ts'
 import { type Hardware, readHardware } from '../../src/system/hardware.ts'
 
@@ -23,6 +23,8 @@ const till: Hardware = {
   name: 'till',
 }
 const stick: Hardware = { ...till, serial: '', model: '', memoryGB: 2, macs: [], devices: [], name: 'stick' }
+const readOn = (text: string, hardware: Hardware) =>
+  readConfig([{ path: '', text, hardware: () => hardware }], 'machine')
 const head = `#cloud-config\nmuster:\n  token: ${newNetwork({ name: 'a', bootstrap: { mode: 'expect', expect: 2 } }).token}\n  admission: open\n`
 const site = (...rules: readonly string[]): string =>
   `${head}machines:\n${rules.map((rule) => `  - ${rule}\n`).join('')}`

@@ -11,7 +11,6 @@ import {
 } from '../../config/index.ts'
 import { listed } from '../../core/status/phrases.ts'
 import { MusterError } from '../../errors/index.ts'
-import type { Hardware } from '../../system/hardware.ts'
 
 // What a new site file means for each machine.
 
@@ -31,32 +30,26 @@ export interface NodeActions {
   readonly overriding: readonly string[]
 }
 
-export function readOn(
-  text: string,
-  hardware: Hardware | undefined,
-  hasImage = true,
-  ownDigests: readonly string[] = [],
-): ConfigReading {
-  const source = { path: 'site.yaml', text, ownDigests, ...(hardware && { hardware: () => hardware }) }
-  return readConfig([source], hasImage ? 'machine' : 'agent')
-}
-
 /** Throws ERR_SITE_CONFIG if the rules would break these nodes. */
 export function actionsOf(before: string, after: string, nodes: readonly Node[]): NodeActions {
-  const plain = new Map<string, ConfigReading>()
-  const read = (text: string, { report, hasImage }: Node): ConfigReading => {
-    const key = `${hasImage} ${text}`
-    if (!plain.has(key)) plain.set(key, readOn(text, undefined, hasImage))
-    return plain.get(key)!.rules && report
-      ? readOn(
-          text,
-          report.hardware,
-          hasImage,
-          report.ownFiles.map(({ digest }) => digest),
-        )
-      : plain.get(key)!
+  const readerOf = (text: string): ((node: Node) => ConfigReading) => {
+    const [ofImage, ofAgent] = (['machine', 'agent'] as const).map((reader) =>
+      readConfig([{ path: 'site.yaml', text }], reader),
+    )
+    return ({ report, hasImage }) => {
+      const general = (hasImage ? ofImage : ofAgent)!
+      return (
+        (report &&
+          general.on?.(
+            report.hardware,
+            report.ownFiles.map(({ digest }) => digest),
+          )) ??
+        general
+      )
+    }
   }
-  const all = nodes.map((node) => ({ ...node, was: read(before, node), is: read(after, node) }))
+  const [readBefore, readAfter] = [readerOf(before), readerOf(after)]
+  const all = nodes.map((node) => ({ ...node, was: readBefore(node), is: readAfter(node) }))
   refuseBroken(
     all.filter(({ report }) => report !== null),
     all.length,
