@@ -1,4 +1,5 @@
 // Proves what a node makes of its disks, its rules and its address on the LAN, and how it signals.
+import { findingsIn } from '../../src/agent/features/alerts/findings.ts'
 import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -169,4 +170,18 @@ it('blinks only harmless LEDs, and leaves them as they were', async () => {
   expect(
     ['brightness', 'trigger'].map((name) => readFileSync(file('ACT', name), 'utf8').slice(0, 4)),
   ).toEqual(['1', 'mmc0'])
+})
+
+it('an alert about a node describes its machine', () => {
+  const node = {
+    nodeId: 'a',
+    name: 'h3',
+    role: 'worker',
+    knowledge: 'silent',
+    machine: 'cellar, serial number 7',
+  }
+  const { problems } = findingsIn({ nodes: [node], via: { name: 'h1' } } as never, new Set())
+  expect([...problems.values()]).toMatchObject([
+    { message: 'h3 is unreachable from h1. The machine: cellar, serial number 7.' },
+  ])
 })

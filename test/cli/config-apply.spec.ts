@@ -201,6 +201,14 @@ These cluster settings change immediately:
   expect(site.orders).toEqual([])
 })
 
+it('names what pauses during a reboot, and nothing if none is needed', async () => {
+  site.volumes = [{ claim: 'shop/db', node: 'h2', state: 'available' }]
+  const text = textOf(', log_level: debug')
+  expect((await apply(text, '--dry-run')).stdout).toContain('shop pauses while h2 reboots.')
+  site.change({ level: 6 })
+  expect((await apply(text, '--dry-run')).stdout).not.toMatch(/reboot/i)
+})
+
 it('overwrites a setting that `spec set` has changed only with --force, and leaves one that the file omits', async () => {
   const set = { ...defaultSpec, controlPlane: 5, k3s: { ...defaultSpec.k3s, tlsSan: ['api.test'] } }
   site.spec = { ...site.spec, spec: set }

@@ -50,6 +50,18 @@ it('leaves users and disks alone where a package brings muster', async () => {
   expect(readConfig([{ path: site, text: readFileSync(site, 'utf8') }], 'agent').diagnostics).toEqual([])
 })
 
+it('explains two machines, and writes the rule for a witness', async () => {
+  const { stderr } = await init('--machines', '2', '--with', 'package', '--witness', '4GB')
+  expect(stderr).toContain('one server and one worker')
+  const hardware = (memoryGB: number) => () => ({ memoryGB, macs: [], devices: [] }) as never
+  const text = readFileSync(site, 'utf8')
+  const [small, large] = [4, 8].map(
+    (size) => readConfig([{ path: site, text, hardware: hardware(size) }]).config!,
+  )
+  expect([small!.isWitness, large!.isWitness, large!.spec.controlPlane]).toEqual([true, undefined, 3])
+  expect(inspectToken(large!.token!).bootstrap).toMatchObject({ expect: 3 })
+})
+
 it('says how to start the relay that it names', async () => {
   const { stderr } = await init('--machines', '2', '--with', 'package', '--relay', 'relay.example.org')
   expect(stderr).toContain(`relay key --config ${site} >> relay.keys`)

@@ -4,7 +4,7 @@ import { orElse } from '../../core/model/or-else.ts'
 import type { RunProgram } from '../../core/ports.ts'
 import { systemPaths } from '../model/layout.ts'
 import { cardsOf, lanSettingOf, planNetwork } from './plan-network.ts'
-import { exists, readIfThere, under, writeWhole } from './rooted-files.ts'
+import { exists, makeDirectory, readIfThere, under, writeWhole } from './rooted-files.ts'
 
 /** Port `LanLinks` on networkd. Nothing of it outlasts a boot, so that every boot looks for a squatter first. */
 export function lanLinks(root: string, run: RunProgram): LanLinks {
@@ -45,6 +45,8 @@ export function lanLinks(root: string, run: RunProgram): LanLinks {
     current: () => lanSettingOf(root) ?? undefined,
     async set(setting) {
       writeWhole(root, systemPaths.lanAddress, JSON.stringify(setting ?? null), { mode: 0o644 })
+      // The agent's umask would hide a new directory from networkd.
+      makeDirectory(root, '/run/systemd/network', { mode: 0o755 })
       for (const action of planNetwork(root))
         if (action.kind === 'file') writeWhole(root, action.path, action.content, { mode: 0o644 })
       const { exitCode, stderr } = await run([under(root, '/usr/bin/networkctl'), 'reload'])

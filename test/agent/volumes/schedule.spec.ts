@@ -35,3 +35,24 @@ it.each([
   } as never)
   expect((await schedule.request([wanted], work)).map(({ snapshot }) => snapshot)).toEqual(expected)
 })
+
+it('backs up a fresh volume once more when its disk begins to fail', async () => {
+  const [root, taken] = [newRoot(), [] as string[]]
+  let [now, alarm] = [0, '']
+  const catalog = { snapshots: [{ directory: 'spool', takenAt: 0 }] }
+  const schedule = new Schedule({
+    inventory: { known: known.slice(-1) },
+    peers: peersOf([node]),
+    directories: { onDisk: () => root },
+    tools: { users: async () => [] },
+    taker: { take: async () => [taken.push(alarm)], current: () => ({ catalog }) },
+    locks: new Locks(),
+    time: { now: () => now, wallMs: () => now },
+    diskAlarm: () => alarm,
+  } as never)
+  for (alarm of ['', '', 'Failing', 'Failing', 'TooSlow,Failing']) {
+    await schedule.takeDue(work)
+    now += 100_000
+  }
+  expect(taken).toEqual(['Failing', 'TooSlow,Failing'])
+})
