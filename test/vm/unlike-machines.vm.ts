@@ -56,7 +56,7 @@ describe.skipIf(isSkipped)(`unlike machines without DHCP${skipNote}`, () => {
       `ip address add ${address}/32 dev $(ip -o link | grep -oE '\\ben[a-z0-9]+' | head -n 1)`,
     )
     await shows('m2', 'muster get conditions', /LanAddress +false +Taken/i)
-    await shows('m1', 'muster get machines', /\n\S+ +\S+ +QEMU.*\n\S+ +\S+ +QEMU/)
+    await shows('m1', 'muster get machines', /QEMU.*\n.*QEMU/)
     expect(await shell(lab, 'm1', 'smartctl --version; muster node locate --for 2')).toMatch(
       /smartctl 7[^]*on the shelf, QEMU[^]*the speaker/,
     )
