@@ -205,6 +205,24 @@ describe('four unlike machines without DHCP', () => {
     expect(startsOf(lab)).toEqual(boots)
   })
 
+  scenario('restart k3s for a mirror, on the server that a rule names', async (lab) => {
+    const { root } = hostOf(lab.state, 'h2')
+    const k3s = async (): Promise<string> =>
+      (await lab.exec('h2', ['pgrep', '-o', '-f', '^[^#]*/k3s.* server'])).stdout
+    const [boots, before] = [startsOf(lab), await k3s()]
+    const file = "{path: /etc/rancher/k3s/registries.yaml, content: 'mirrors: {}'}"
+    const changed = config.replace(
+      'machines:\n',
+      `machines:\n  - {match: {name: h2}, write_files: [${file}]}\n`,
+    )
+    await muster(lab, ...applying(changed))
+    expect(existsSync(join(root, 'etc/rancher/k3s/registries.yaml'))).toBe(true)
+    expect(await k3s()).not.toBe(before)
+    await muster(lab, ...applying(config))
+    expect(existsSync(join(root, 'etc/rancher/k3s/registries.yaml'))).toBe(false)
+    expect(startsOf(lab)).toEqual(boots)
+  })
+
   scenario('refuse rules that contradict each other on a machine', async (lab) => {
     const rule = "machines:\n  - {match: {model: 'Mini*'}, location: cellar}\n"
     const { code, stderr } = await lab.exec('h1', [

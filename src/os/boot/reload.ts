@@ -84,6 +84,7 @@ async function switchTo(
   if (before.machine.sshPasswords !== after.machine.sshPasswords)
     for (const unit of ['ssh', 'sshd']) await systemctl('try-reload-or-restart', `${unit}.service`)
   if (action === 'k3s')
-    for (const unit of ['k3s', 'k3s-agent']) await systemctl('try-restart', `${unit}.service`)
+    for (const unit of ['k3s', 'k3s-agent']) await systemctl('try-restart', '--no-block', `${unit}.service`)
+  // k3s is ordered after the agent, so it has stopped when this returns.
   if (action === 'k3s' || action === 'agent') await systemctl('restart', 'muster.service')
 }
