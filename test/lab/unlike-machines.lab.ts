@@ -208,7 +208,7 @@ describe('four unlike machines without DHCP', () => {
   scenario('restart k3s for a mirror, on the server that a rule names', async (lab) => {
     const { root } = hostOf(lab.state, 'h2')
     const k3s = async (): Promise<string> =>
-      (await lab.exec('h2', ['pgrep', '-o', '-f', '^[^#]*/k3s.* server'])).stdout
+      (await lab.exec('h2', ['pgrep', '-o', '-f', '^[^#]* server --data-dir '])).stdout
     const [boots, before] = [startsOf(lab), await k3s()]
     const file = "{path: /etc/rancher/k3s/registries.yaml, content: 'mirrors: {}'}"
     const changed = config.replace(

@@ -52,7 +52,7 @@ case "$*" in
   *reboot*) echo restart ;;
   *muster-reload*) echo reload ;;
   'restart muster.service') pkill -f -- '^[^#]* agent --root ' && pidwait -f -- '^[^#]* agent --root '; echo agent ;;
-  try-restart*' k3s.service') pkill -o -f -- '^[^#]* (server|agent)$' ;;
+  try-restart*' k3s.service') pkill -o -f -- '^[^#]* (server|agent) --data-dir ' ;;
 esac >'${root}${powerButton}'
 `
 }
