@@ -18,6 +18,7 @@ import { formatFigures, overRuns } from './bench/figures.ts'
 import { measureFleet } from './bench/fleet.ts'
 import { measureFormations } from './bench/formations.ts'
 import { measureImage } from './bench/image.ts'
+import { measureInterfaces } from './bench/interfaces.ts'
 import { measureIso } from './bench/iso.ts'
 import { measureLargeSite } from './bench/large-site.ts'
 import { measureOverlay } from './bench/overlay.ts'
@@ -81,6 +82,7 @@ const measurements: Readonly<Record<string, () => Promise<readonly Figure[]> | r
   formation: () => measureFormation(runs, bundle, k3s),
   formations: () => measureFormations(Math.max(2, runs), bundle, k3s),
   commands: () => measureCommands(runs, k3s),
+  interfaces: () => measureInterfaces(runs, bundle, k3s),
   'app-objects': () => measureAppObjects(runs, k3s),
   pause: () => measurePause(runs, k3s),
   'new-key': () => measureNewKey(runs, k3s),

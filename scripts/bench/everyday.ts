@@ -10,7 +10,7 @@ import { MusterClient } from '../../src/client/client.ts'
 import type { Lab } from '../../src/lab/lab.ts'
 import { curlHello, folderOf, succeed, write } from '../../test/lab/application/hello.ts'
 import { ownArchitecture } from '../../test/support/container-image.ts'
-import { compared, type Figure, repeated } from './figures.ts'
+import { compared, type Figure, repeated, secondsOf } from './figures.ts'
 import { installHello, onSite } from './hello-site.ts'
 
 // What an owner waits for every day, at the usual size and at ten times that.
@@ -94,10 +94,8 @@ function manyObjects(count: number): string {
   return Array.from({ length: count }, (_, at) => JSON.stringify(objectAt(at))).join('\n---\n')
 }
 
-async function elapsed(lab: Lab, line: string): Promise<number> {
-  const startedAt = performance.now()
-  await succeed(lab, line)
-  return (performance.now() - startedAt) / 1_000
+function elapsed(lab: Lab, line: string): Promise<number> {
+  return secondsOf(() => succeed(lab, line))
 }
 
 /** How long a pod is frozen for a backup of many small files that have not changed. */

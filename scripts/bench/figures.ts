@@ -67,6 +67,12 @@ export function compared(own: Figure, peer: string, values: readonly number[], m
   ]
 }
 
+export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const startedAt = performance.now()
+  await work()
+  return (performance.now() - startedAt) / 1_000
+}
+
 /** The results of several runs, one after another. */
 export async function repeated<T>(runs: number, measure: () => Promise<T>): Promise<T[]> {
   const results: T[] = []

@@ -135,7 +135,8 @@ function backUpVolumes(lab: Lab): Promise<readonly unknown[]> {
   return new MusterClient({ socket: lab.socket('h1') }).backUpVolumes({})
 }
 
-async function addWorkloads(lab: Lab, from: number, to: number): Promise<void> {
+/** Each is five pods, a Service and a volume, which is backed up. */
+export async function addWorkloads(lab: Lab, from: number, to: number): Promise<void> {
   const items = Array.from({ length: to - from }, (_, at) => workload(lab, `load-${from + at}`)).flat()
   write(lab, 'load.json', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
   await succeed(lab, 'kubectl create -n hello --validate=false -f load.json')

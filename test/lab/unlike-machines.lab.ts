@@ -2,7 +2,16 @@
 // that disks decide who is a server. A host's hardware is what its own /sys says. Needs root, for a loop device.
 import { wipeHost } from '../../src/lab/hosts.ts'
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
@@ -60,7 +69,8 @@ function build(lab: Lab, host: string, model: string, serial: string, gigabytes:
 function buildTill(lab: Lab, host: string, serial: string): void {
   build(lab, host, 'Till 2', serial, 8)
   const file = join(directory, serial)
-  execFileSync('truncate', ['--size=64M', file])
+  writeFileSync(file, '')
+  truncateSync(file, 64 * 2 ** 20)
   const path = execFileSync('losetup', ['--find', '--show', '--partscan', file], { encoding: 'utf8' }).trim()
   loops.push(path)
   const listed = `${execFileSync('which', ['lsblk'], { encoding: 'utf8' }).trim()} "$@" ${path}`

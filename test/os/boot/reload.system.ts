@@ -109,7 +109,7 @@ it.skipIf(process.getuid?.() !== 0)('a live change ends in the same state as a b
 
 it('those configurations have every key of a user that applies live', () => {
   const live = readFileSync('test/fixtures/classes-of-keys.txt', 'utf8').matchAll(/^users\.0\.(\w+): live/gm)
-  expect([...live].map(([, name]) => name).toSorted()).toEqual(Object.keys(everything).toSorted())
+  expect([...live].map(([, name]) => name!).toSorted()).toEqual(Object.keys(everything).toSorted())
 })
 
 it('ends the sessions of those who lose a key, a right or their id', () => {
