@@ -18,7 +18,6 @@ const calls: Readonly<Record<string, (client: MusterClient) => Promise<unknown>>
   'get machines': (client) => client.machines(),
   'volume list': (client) => client.volumes(),
   'backup list': (client) => client.backups(),
-  'volume backup': (client) => client.backUpVolumes({}),
 }
 
 /** What a user waits for through the CLI, the client and the dashboard, with 10 and with 100 volumes. */
@@ -28,8 +27,8 @@ export function measureInterfaces(runs: number, program: string, k3s?: string): 
     await using browser = await launchBrowser()
     const client = new MusterClient({ socket: lab.socket('h1') })
     const measure = async (from: number, to: number): Promise<Map<string, number[]>> => {
-      await addWorkloads(lab, from, to)
-      const times = new Map<string, number[]>()
+      const seconds = await secondsOf(() => addWorkloads(lab, from, to))
+      const times = new Map([['new volumes are made and all are backed up', [seconds]]])
       const time = async (what: string, work: () => Promise<unknown>): Promise<unknown> =>
         times.set(what, await repeated(runs, () => secondsOf(work)))
       for (const [words, call] of Object.entries(calls)) {
