@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readIfPossible } from '../../src/system/files.ts'
@@ -8,7 +8,7 @@ import { chartOf } from '../../src/apps/chart.ts'
 import { parseObjects } from '../../src/apps/objects.ts'
 import { MusterClient } from '../../src/client/client.ts'
 import type { Lab } from '../../src/lab/lab.ts'
-import { curlHello, folderOf, succeed, write } from '../../test/lab/application/hello.ts'
+import { curlHello, folderOf, inNotes, succeed, write } from '../../test/lab/application/hello.ts'
 import { ownArchitecture } from '../../test/support/container-image.ts'
 import { compared, type Figure, repeated, secondsOf } from './figures.ts'
 import { installHello, onSite } from './hello-site.ts'
@@ -130,8 +130,11 @@ export function measurePause(runs: number, k3s?: string): Promise<readonly Figur
         values,
       })
       // An idle volume is not paused at all.
-      const writer = setInterval(() => writeFileSync(join(directory, 'busy'), String(Date.now())), 100)
-      const busy = await repeated(runs, backUp).finally(() => clearInterval(writer))
+      writeFileSync(join(directory, 'busy'), '')
+      const loop = 'while [ -e /data/busy ]; do echo sold >>/data/sales; /busybox sleep 1; done'
+      await succeed(lab, `${inNotes} '(${loop}) >/dev/null 2>&1 &'`)
+      const busy = await repeated(runs, backUp)
+      rmSync(join(directory, 'busy'))
       figures.push({
         what: '  beside one that keeps changing',
         unit: 's',
