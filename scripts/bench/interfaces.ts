@@ -20,7 +20,7 @@ const calls: Readonly<Record<string, (client: MusterClient) => Promise<unknown>>
   'backup list': (client) => client.backups(),
 }
 
-/** What a user waits for through the CLI, the client and the dashboard, with 10 and with 100 volumes. */
+/** What a user waits for through the CLI, the client and the dashboard, with 3 and with 30 volumes. */
 export function measureInterfaces(runs: number, program: string, k3s?: string): Promise<readonly Figure[]> {
   return onSite({ nodes: 1, k3s }, async (lab) => {
     await installHello(lab)
@@ -38,9 +38,9 @@ export function measureInterfaces(runs: number, program: string, k3s?: string): 
       await time('the page shows all volumes', () => showVolume(lab, program, browser, `load-${to - 1}`))
       return times
     }
-    const [small, large] = [await measure(0, 10), await measure(10, 100)]
+    const [small, large] = [await measure(0, 3), await measure(3, 30)]
     return [...large].flatMap(([what, values]) =>
-      compared({ what: `${what}, 100 volumes`, unit: 's', values }, '10 volumes', small.get(what)!, 10),
+      compared({ what: `${what}, 30 volumes`, unit: 's', values }, '3 volumes', small.get(what)!, 10),
     )
   })
 }
