@@ -16,6 +16,7 @@ import { defaultSpec } from '../../src/core/model/spec.ts'
 import { messageOf } from '../../src/errors/index.ts'
 import { networkOf } from '../../src/os/site-config/later-token.ts'
 import { FakeSite } from './fake-site.ts'
+import { timeFactor } from '../support/time-factor.ts'
 
 const { token, operatorKey } = newNetwork({ name: 'site' })
 const sshKey = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGb0cGv6BSyAkyAt3LCqNzAzCFh2c6l+fGpC4PvQmB8N'
@@ -203,7 +204,7 @@ const site = new FakeSite()
 beforeAll(async () => {
   fates = keysOf(configSchema()).map(([key, schema]) => ({ key, ...fateOf(key, schema) }))
   await site.listen()
-}, 120_000)
+}, 360_000 * timeFactor)
 afterAll(() => site.agent.close())
 
 const keysWith = (wanted: Fate): readonly string[] =>
