@@ -26,8 +26,6 @@ const everything = {
   passwd: '$6$salt$hash',
   shell: '/bin/sh',
   sudo: 'ALL=(ALL) ALL',
-  system: false,
-  uid: 1_500,
   ssh_authorized_keys: [key('bob')],
 }
 const configurations: readonly object[] = [
