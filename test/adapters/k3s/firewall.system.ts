@@ -18,10 +18,11 @@ import { accessKeyOf } from '../../../src/core/k3s/files.ts'
 import type { AccessRule, ApiAccess } from '../../../src/core/k3s/types.ts'
 import type { RunProgram, ServiceManager } from '../../../src/core/ports.ts'
 import { timeFactor } from '../../support/time-factor.ts'
+import { reapNamespaces } from '../../support/reaper.ts'
 
 const ruleOf = (allow: ApiAccess, ...barred: readonly string[]): AccessRule => ({ allow, barred })
 
-const inside = `k3s-guard-${process.pid}`
+const inside = `k3s-guard-${process.pid}-in`
 const outside = `${inside}-out`
 
 function run(...argv: readonly string[]): { status: number | null; stdout: string; stderr: string } {
@@ -71,6 +72,7 @@ function reachesUdp(address: string, port: number): boolean {
 
 describe.skipIf(!mayRun)(`the guard${mayRun ? '' : ' (NOT RUN: needs root, nft and ip netns)'}`, () => {
   beforeAll(() => {
+    reapNamespaces(`k3s-guard-${process.pid}`)
     for (const command of [
       `netns add ${inside}`,
       `netns add ${outside}`,
